@@ -24,11 +24,12 @@ from shoal.scenario.planner.baseline import (
     require_tests_pass_again,
     wait_until_tests_pass,
 )
+from shoal.scenario.planner.classification import UNTOUCHED
 from shoal.scenario.planner.job_trial import KillWorkerMidJobTrial
 from shoal.scenario.planner.plan import Experiment, plan_experiments
 from shoal.scenario.planner.probes import find_health_probes
 from shoal.scenario.planner.stage import ExperimentsStopped, ProjectUnderTest, Tests
-from shoal.scenario.planner.trial import FAULT_S_MIN, UNTOUCHED, FaultExperimentTrial
+from shoal.scenario.planner.trial import FAULT_S_MIN, FaultExperimentTrial
 from shoal.scenario.results.experiments import TESTS, CallGraph, ExperimentResultRow, TryCommandResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.background import SETTLE_S

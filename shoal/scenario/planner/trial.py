@@ -1,4 +1,4 @@
-"""Runs one fault experiment of `shoal try`, and classifies its effect on the application.
+"""Runs one fault experiment of `shoal try`, and records the facts that classification.py judges.
 
 It injects the fault, and runs the user's tests until they end or hang. Then it heals the fault, repeats the
 tests until they pass, and applies the usual crash and recovery checks.
@@ -7,8 +7,6 @@ tests until they pass, and applies the usual crash and recovery checks.
 from __future__ import annotations
 
 import asyncio
-import itertools
-import re
 from collections.abc import AsyncIterator, Awaitable, Iterable, Iterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
@@ -19,10 +17,12 @@ from shoal.judge.verdict import Verdict
 from shoal.machine import timeouts
 from shoal.node.chaos.faults import FAULT_S_MAX
 from shoal.scenario.planner.baseline import GAVE_UP_S, PAUSE_S, FaultFreeBaseline
+from shoal.scenario.planner.classification import TrialFacts, classify_trial, tests_failed_after_passing
 from shoal.scenario.planner.new_lines import unusual_log_lines
 from shoal.scenario.planner.plan import Experiment
 from shoal.scenario.planner.stage import ProjectUnderTest, UserTestsResult
-from shoal.scenario.results.experiments import TESTS, Effect, ExperimentResultRow
+from shoal.scenario.results.experiments import TESTS, ExperimentResultRow
+from shoal.scenario.results.result import Result
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.transcript import MainProcessSummary
@@ -41,10 +41,7 @@ BRIEF_S = 3.0
 """The shortened time to recover once an experiment has failed. A confirming trial gets the full time."""
 LAST_RUNS_MAX = 4
 """How often the final test run is repeated if the machine is busy during it."""
-UNTOUCHED = "the fault touched nothing: add a test that uses this link in each run"
 QUIET = "the logs look normal again: look for a silent wait, wrong data, or leftovers of a failed test"
-_FOR_SCENARIOS = re.compile(r"\. (The fault before it: |No fault came before it).*", re.DOTALL)
-"""Matches the advice at the end of a finding, which applies only to scenario files."""
 
 
 class FaultNotInjected(Exception):
@@ -64,11 +61,6 @@ async def run_tests_in_background(tests: Awaitable[None]) -> AsyncIterator[async
     finally:
         testing.cancel()
         await asyncio.wait([testing])
-
-
-def tests_failed_after_passing(attempts: Sequence[UserTestsResult]) -> bool:
-    """Return whether a passing run of the user's tests was followed by a failing run."""
-    return any(later.problem and not earlier.problem for earlier, later in itertools.pairwise(attempts))
 
 
 def consecutive_passes_needed(attempts: Sequence[UserTestsResult], took_s: float) -> int:
@@ -155,9 +147,7 @@ class FaultExperimentTrial:
         await self._test_after_fault()
         judged_at = stage.now()
         result = await run.check_and_build_result()
-        row = self._classify_effect(result.verdict)
-        if not result.faults[-1].hits:
-            row = replace(row, effect="undecided", reasons=(UNTOUCHED,), recovered_s=None)
+        row = classify_trial(self.experiment.blank_result_row, self._recorded_facts(result))
         printed = await run.testbed.read_container_output(with_lines=row.effect != "unaffected")
         row = replace(row, exits=error_exits_since(printed.programs, self._began))
         if not self._after[-1].problem:
@@ -277,39 +267,17 @@ class FaultExperimentTrial:
                 return False
         return True
 
-    def _classify_effect(self, verdict: Verdict) -> ExperimentResultRow:
-        last = self._after[-1]
-        reasons = [_FOR_SCENARIOS.sub("", finding.sentence) for finding in verdict.findings]
-        of_tests = self.stage.run.parties.attribute_blame(last.found)
-        failures = [attempt for attempt in self._during if attempt.problem]
-        shown = last if last.problem else next(iter(failures), last)
-        row = replace(self.experiment.blank_result_row, failed_tests=shown.failed_tests, output=shown.output)
-        if of_tests.findings:
-            how = "fail at times" if tests_failed_after_passing(self._after[-2 * SERIES_MAX :]) else "fail"
-            waited_s = last.began - self._healed
-            when = f"{waited_s:.0f} s after" if waited_s >= 1 else "after"
-            reasons.append(f"the tests still {how} {when} the end of the fault")
-        if of_tests.findings or any(finding.kind != "exit" for finding in verdict.findings):
-            return replace(row, effect="stays broken", reasons=tuple(reasons))
-        if not reasons and (undecided := (verdict + of_tests).undecided):
-            return replace(row, reasons=undecided)
-        failed_until = max(
-            (attempt.ended for attempt in self._after if attempt.problem), default=self._healed
+    def _recorded_facts(self, result: Result) -> TrialFacts:
+        return TrialFacts(
+            faults=result.faults,
+            healed_at=self._healed,
+            during=self._during,
+            after=self._after,
+            checks_verdict=result.verdict,
+            tests_verdict=self.stage.run.parties.attribute_blame(self._after[-1].found),
+            hang=self._hang,
+            unanswered_request=self._describe_hanging_request(self._heal_at),
         )
-        effect: Effect = "fails meanwhile"
-        if reasons:
-            effect = "crashes"
-        elif hang := self._hang or (self._describe_hanging_request(self._heal_at) if failures else ""):
-            effect, reasons = "hangs meanwhile", [hang]
-        elif failures:
-            reasons = [f"the tests fail during the fault: {shown.problem}"]
-        elif late := next((attempt for attempt in self._after if attempt.problem), None):
-            row = replace(row, failed_tests=late.failed_tests, output=late.output)
-            reasons = ["the tests pass during the fault, but fail just after it"]
-        else:
-            return replace(row, effect="unaffected")
-        recovered_s = None if last.problem else round(failed_until - self._healed, 1)
-        return replace(row, effect=effect, reasons=tuple(reasons), recovered_s=recovered_s)
 
     def _services_that_stopped_calling(self) -> list[str]:
         """Return the services that called the target before the fault, but have not called it since."""
