@@ -47,6 +47,14 @@ def test_a_snapshot_serves_its_root_until_another_root_replaces_it(cache):
     assert (first.is_running, second.is_running) == (False, True)
 
 
+@pytest.mark.parametrize(("owner", "deploy"), [(None, "another deploy"), ("another owner", "deploy")])
+def test_the_same_boot_is_not_enough_to_share_a_snapshot(cache, owner, deploy):
+    first = used(cache, 1)
+    with cache.borrow_guest(SnapshotKey(owner, 1, deploy)) as second:
+        assert second is not first
+    cache.stop_idle_guests_of(owner)
+
+
 @pytest.mark.parametrize("seed", [0, 3, 15, 40, 10**9, 700001200350019])
 def test_the_seeds_of_a_shrink_candidate_share_the_snapshot_of_the_failure(seed):
     seeds = seeds_likely_to_fail_alike(seed)

@@ -1,5 +1,7 @@
 """What the shrinker concludes from each verdict. A function stands for the engine here."""
 
+from dataclasses import replace
+
 import pytest
 
 from shoal.judge.verdict import Finding, Verdict
@@ -39,3 +41,14 @@ def test_a_written_fault_changes_only_if_the_scenario_passes_without_it(faultles
 
 def test_an_undecided_candidate_is_rejected():
     assert shrunk_pause_s({8: FAILED, 4: FAILED, 2: UNDECIDED}) == 4
+
+
+@pytest.mark.parametrize(
+    "change", [{"kind": "exit"}, {"subject": "write"}, {"cause": "no answer", "sentence": "db is silent"}]
+)
+def test_a_candidate_with_another_failure_is_rejected(change):
+    assert shrunk_pause_s({8: FAILED, 4: FAILED, 2: Verdict((replace(FAILURE, **change),))}) == 4
+
+
+def test_the_same_failure_may_come_at_another_time():
+    assert shrunk_pause_s({8: FAILED, 4: Verdict((replace(FAILURE, at=15),))}) == 4

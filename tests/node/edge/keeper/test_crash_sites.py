@@ -41,6 +41,12 @@ def test_a_rare_rename_is_hit_as_often_as_a_sync_and_each_point_repeats() -> Non
     assert min(hits.values()) > 75, hits
 
 
+@pytest.mark.parametrize(("nth", "index"), [(None, 1), (1, 1), (2, 3), (3, 5)])
+def test_nth_counts_the_matching_calls_from_one(nth: int | None, index: int) -> None:
+    calls: list[tuple[Call, str]] = [("sync", "/data/state"), ("sync", "/data/log")] * 4
+    assert crash(calls, CrashPointSpec("after", "sync", "/data/log", nth), 0)[0] == index
+
+
 def test_each_call_of_a_recovery_is_reached() -> None:
     calls: list[tuple[Call, str]] = [("create", f"/data/{letter}") for letter in "abcdefgh"]
     calls += [("sync", "/data/log")] * 30

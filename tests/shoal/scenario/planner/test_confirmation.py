@@ -112,6 +112,12 @@ async def test_stricter_runs(tried, fail_on, expected):
     assert list(bad) == expected
 
 
+@pytest.mark.parametrize("fail_on", ["broken", "hangs", "fails"])
+async def test_a_crash_fails_the_run_at_every_level(tried, fail_on):
+    result, bad = await tried(lambda faults: faults[-1] == "db: kill" and "crashes", fail_on=fail_on)
+    assert (list(bad), result.verdict.word) == (["db: kill"], "failed")
+
+
 async def test_a_spent_budget_is_no_pass(tried):
     result, _ = await tried(lambda _: "", budget_s=1)
     assert result.verdict.exit_code == 3

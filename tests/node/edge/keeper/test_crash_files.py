@@ -1,0 +1,43 @@
+"""A crash point stops a program on the requested side of its disk call. No real thread is stopped here."""
+
+import os
+from contextlib import nullcontext
+
+import pytest
+
+from shoal.node.edge.keeper.disk import crash_files
+from shoal.node.edge.keeper.disk.fault_files import FAULTS, DiskFaultReader
+from shoal.node.model.crash_points import CrashPointSpec
+
+THREAD = 7
+
+
+@pytest.fixture
+def monitor(tmp_path):
+    (tmp_path / FAULTS).mkdir()
+    directory = os.open(tmp_path / FAULTS, os.O_RDONLY)
+    yield crash_files.CrashPointMonitor(DiskFaultReader(directory, "volume"))
+    os.close(directory)
+
+
+@pytest.mark.parametrize(("when", "is_refused"), [("before", True), ("after", False)])
+def test_a_call_takes_effect_only_if_the_crash_is_after_it(monitor, tmp_path, monkeypatch, when, is_refused):
+    stopped = []
+    monkeypatch.setattr(crash_files.syscalls, "stop_thread", stopped.append)
+    monkeypatch.setattr(crash_files, "_is_in_container", lambda _: True)
+    wanted = CrashPointSpec(when, "sync", "/data/log", 1)
+    point = crash_files.CrashPointFile(tmp_path, {"volume": "/data"}, wanted, "seed", within_s=600)
+
+    def sync(name):
+        monitor.refuse_changes_after_crash(THREAD)
+        monitor.stop_at_crash_point(THREAD, "sync", [name])
+
+    sync("state")
+    assert (stopped, point.reached_crash_point()) == ([], None)
+    with pytest.raises(OSError, match="has crashed") if is_refused else nullcontext():
+        sync("log")
+    assert (stopped, point.reached_crash_point()) == ([THREAD], wanted)
+    with pytest.raises(OSError, match="has crashed"):
+        sync("state")
+    point.close()
+    sync("state")
