@@ -65,9 +65,10 @@ def _outcome_given_unsupported_features(
 
     ``gaps`` describes those features. A pass still counts, but a failure is reported as undecided.
     """
-    excuse = f"{gaps[0]}. So this does not count: "  # a Run has excused its own findings
+    # A Run has already discounted its own findings.
+    discounted = {entry.reason: entry.finding.sentence for entry in verdict.discounted if entry.cause in gaps}
     seen = [finding.sentence for finding in verdict.findings]
-    seen += [reason.removeprefix(excuse) for reason in verdict.undecided if reason not in gaps]
+    seen += [discounted.get(reason, reason) for reason in verdict.undecided if reason not in gaps]
     if not seen:
         return ConditionOutcome(Verdict())
     lacks = "; ".join(gap.removesuffix(f": {REMEDY}") for gap in gaps)

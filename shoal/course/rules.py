@@ -65,7 +65,7 @@ def _apply_rule(run: LabRunConfig, rule: str, history: Sequence[Operation]) -> V
     try:
         returned = _look_up_function(run, rule)(history)
     except AssertionError as broken:
-        return Verdict((_finding_from_assertion(rule, broken.args),))
+        return Verdict((_finding_from_assertion(rule, broken),))
     except Undecided as reason:
         return Verdict(undecided=(str(reason),))
     except Exception as error:  # noqa: BLE001 - it is reported
@@ -118,11 +118,12 @@ def _execute_rules_source(source: str) -> dict[str, Any]:
     return names
 
 
-def _finding_from_assertion(rule: str, arguments: Sequence[object]) -> Finding:
+def _finding_from_assertion(rule: str, error: AssertionError) -> Finding:
     """Convert a failed `assert` in a lab's rules.py into a finding.
 
     The assertion's message is either a string, or a tuple of a string and the offending operations.
     """
+    arguments = error.args
     parts = arguments[0] if arguments and isinstance(arguments[0], tuple) else arguments
     operations = tuple(part for part in parts if isinstance(part, Operation))
     sentence = next((str(part) for part in parts if not isinstance(part, Operation)), f"{rule} does not hold")
@@ -130,10 +131,16 @@ def _finding_from_assertion(rule: str, arguments: Sequence[object]) -> Finding:
         (operation.begin if operation.end == float("inf") else operation.end for operation in operations),
         default=0.0,
     )
-    return Finding("broken rule", sentence, at, operations, subject=rule)
+    cause = "".join(f"line {line}" for line in _lines_in_rules(error)[-1:])
+    return Finding("broken rule", sentence, at, operations, subject=rule, cause=cause)
+
+
+def _lines_in_rules(error: Exception) -> list[int | None]:
+    """Return the lines of the lab's rules.py in an error's traceback, the innermost last."""
+    return [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == RULES]
 
 
 def _describe_exception(name: str, error: Exception) -> str:
-    lines = [frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == RULES]
+    lines = _lines_in_rules(error)
     where = f" in line {lines[-1]}" if lines else ""
     return f"{name} in the lab's {RULES} has raised {error!r}{where}: tell the lab's author"

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 
 from shoal.advice.suggestions import suggested_command
 from shoal.guest.messages import MissingKernelFeature, Played
-from shoal.judge.verdict import Finding, Verdict
+from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
 from shoal.node.internet.notices import SWITCHED_OFF
 from shoal.scenario.files.node_settings import has_internet
 
@@ -44,28 +44,34 @@ def verdict_allowing_for_missing_features(played: Played) -> Verdict:
 
     Each finding that such a limitation may have caused is downgraded from "failed" to "undecided".
     """
-    result = played.result
+    return discount_for_missing_features(played, played.result.verdict)
+
+
+def discount_for_missing_features(played: Played, verdict: Verdict) -> Verdict:
+    """Return any verdict of the run ``played``, with the findings discounted that the guest may explain."""
     # A wrong answer is wrong on any kernel.
-    of_histories = [finding for workload in result.workloads for finding in workload.verdict.findings]
-    findings, undecided = [], []
-    for finding in result.verdict.findings:
-        is_wrong_answer = finding.kind != "recovery" and any(
-            finding.sentence == other.sentence for other in of_histories
-        )
-        cause = "" if is_wrong_answer else next(_limitations_that_may_cause_finding(played, finding), "")
-        if cause:
-            undecided.append(f"{cause}. So this does not count: {finding.sentence}")
-        else:
-            findings.append(finding)
-    return Verdict(tuple(findings), (*undecided, *result.verdict.undecided))
+    wrong_answers = {
+        (finding.judged_as or finding.kind, finding.at)
+        for workload in played.result.workloads
+        for finding in workload.verdict.findings
+        if finding.kind != "recovery"
+    }
+
+    def excuse(finding: Finding) -> DiscountedFinding | None:
+        if (finding.judged_as or finding.kind, finding.at) in wrong_answers:
+            return None
+        cause = next(_limitations_that_may_cause_finding(played, finding), "")
+        return discount(finding, cause) if cause else None
+
+    return discount_findings(verdict, excuse)
 
 
 def _limitations_that_may_cause_finding(played: Played, finding: Finding) -> Iterator[str]:
     """Yield a sentence, with a remedy, for each limitation of the guest that may have caused a finding."""
     remedy = f'try "{suggested_command("play")}"'
     evidence = "\n".join([finding.sentence, *(line.what for line in finding.printed)])
-    steps = [step for step in played.result.steps if step.problem and step.problem in finding.sentence]
-    ended = max((step.ended for step in steps), default=math.inf)
+    steps = [step for step in played.result.steps if step.problem and step.what == finding.subject]
+    ended = max((step.ended for step in steps if step.began <= finding.at), default=math.inf)
     for missing in reversed(played.missing):
         if ROUTINE.match(missing.what):
             explains = missing.what in finding.sentence

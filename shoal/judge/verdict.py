@@ -10,6 +10,7 @@ import enum
 import sys
 import traceback
 from collections import deque
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from types import CodeType
 from typing import Any, Literal
@@ -125,6 +126,8 @@ class Finding:
     """The message without the preceding fault and the advice for scenario files; "" if it has neither."""
     is_certain: bool = field(default=False, compare=False)
     """Whether a faster machine would give this finding, too."""
+    is_unknown: bool = field(default=False, compare=False)
+    """Whether Shoal could not get the result of the step or request. That makes the run undecided."""
 
     @property
     def labelled(self) -> str:
@@ -148,6 +151,17 @@ class Finding:
 
 
 @dataclass(frozen=True, slots=True)
+class DiscountedFinding:
+    """A finding that does not fail its run, because Shoal or the machine may have caused it."""
+
+    finding: Finding
+    cause: str
+    """A message on what may have caused it; "" if the finding's own message says so."""
+    reason: str
+    """The entry of ``Verdict.undecided`` that stands for it."""
+
+
+@dataclass(frozen=True, slots=True)
 class Verdict:
     """The result of judging. Truthy only if it passed: ``assert linearizable(history, Register())``."""
 
@@ -155,6 +169,8 @@ class Verdict:
     """The violations, earliest first."""
     undecided: tuple[str, ...] = ()
     """Messages on what could not be judged, and why."""
+    discounted: tuple[DiscountedFinding, ...] = field(default=(), compare=False, kw_only=True)
+    """The findings that do not count. Each also has a message in ``undecided``."""
 
     @property
     def decision(self) -> Decision:
@@ -190,8 +206,11 @@ class Verdict:
 
     def __add__(self, other: Verdict) -> Verdict:
         """Join two verdicts. The sum passes only if both do."""
+        discounted = {entry.reason: entry for entry in (*self.discounted, *other.discounted)}
         return Verdict(
-            (*self.findings, *other.findings), (*dict.fromkeys((*self.undecided, *other.undecided)),)
+            (*self.findings, *other.findings),
+            (*dict.fromkeys((*self.undecided, *other.undecided)),),
+            discounted=tuple(discounted.values()),
         )
 
     def __bool__(self) -> bool:
@@ -212,3 +231,21 @@ class Verdict:
         return known_secrets.mask_text("\n".join(messages)) or "right"
 
     __repr__ = __str__  # pytest prints it when an assertion fails
+
+
+def discount(finding: Finding, cause: str) -> DiscountedFinding:
+    """Return a finding as discounted because of ``cause``, with the usual message."""
+    return DiscountedFinding(finding, cause, f"{cause}. So this does not count: {finding.sentence}")
+
+
+def discount_findings(verdict: Verdict, excuse: Callable[[Finding], DiscountedFinding | None]) -> Verdict:
+    """Return the verdict with each finding that ``excuse`` discounts turned into a reason for "undecided"."""
+    kept, discounted = [], []
+    for finding in verdict.findings:
+        if entry := excuse(finding):
+            discounted.append(entry)
+        else:
+            kept.append(finding)
+    reasons = tuple(entry.reason for entry in discounted)
+    earlier = Verdict(undecided=verdict.undecided, discounted=verdict.discounted)
+    return Verdict(tuple(kept), reasons, discounted=tuple(discounted)) + earlier

@@ -28,7 +28,11 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
     events that corresponds to second 0 of the scenario.
     """
     forks = latest_fault_removal_times(scenario) if result.world == "simulated" else {}
-    verdict = Verdict(result.verdict.findings[:FAILURES_MAX], result.undecided[:FAILURES_MAX])
+    verdict = Verdict(
+        result.verdict.findings[:FAILURES_MAX],
+        result.undecided[:FAILURES_MAX],
+        discounted=result.verdict.discounted,
+    )
     shorter = replace(result, story=result.story[-STORY_MAX:], verdict=verdict, workloads=())
     return {
         "title": scenario.title,

@@ -34,8 +34,6 @@ OUTPUTS_SHOWN = 3
 OUTPUT_LINES = 30
 REASONS_SHOWN = 5
 """The maximum number of findings to show above the verdict, and likewise of reasons for "undecided"."""
-EXCUSED = ". So this does not count: "
-"""In the reason for an undecided run, separates the cause from the excused finding (observers/parties.py)."""
 EXCHANGES_SHOWN = 10
 """Store operations and calls to show before a broken invariant."""
 
@@ -150,11 +148,12 @@ def undecided_reasons(verdict: Verdict) -> list[str]:
     If a reason caused findings to be disregarded, its message lists those findings on indented lines.
     """
     excused: dict[str, list[str]] = {}
+    discounted = {entry.reason: entry for entry in verdict.discounted if entry.cause}
     for reason in verdict.undecided:
-        cause, _, finding = _first_line(reason).partition(EXCUSED)
-        lines = excused.setdefault(cause, [])
-        if finding:
-            lines.append(f"  So this does not count: {finding}")
+        entry = discounted.get(reason)
+        lines = excused.setdefault(_first_line(entry.cause if entry else reason), [])
+        if entry:
+            lines.append(f"  So this does not count: {_first_line(entry.finding.sentence)}")
     for lines in excused.values():
         if more := lines[REASONS_SHOWN:]:
             lines[REASONS_SHOWN:] = [f"  and {len(more)} more: --json has all"]

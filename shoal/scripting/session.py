@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from shoal.judge.verdict import Finding, Undecided, Verdict
+from shoal.judge.verdict import Undecided, Verdict
 from shoal.node.errors import NodeError
 from shoal.node.runtime import catalogue
 from shoal.scenario.checks.evidence import Check
@@ -38,6 +38,7 @@ from shoal.scenario.schema.values import Seconds
 from shoal.scenario.validation.faults import step_problems
 from shoal.scenario.validation.needs import EngineFeature, simulator_problems, unmet_engine_requirements
 from shoal.scenario.validation.problems import expectation_problems, nodes_named_in_step
+from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 from shoal.scenario.worlds.testbed import Testbed, Unsupported
 from shoal.scenario.worlds.transcript import ContainerOutput
 from shoal.scripting.logs import LogLine, ScriptLogReader, log_lines
@@ -104,7 +105,7 @@ class ScriptSession:
             if asyncio.iscoroutine(work):
                 work.close()  # or Python warns that nobody awaited it
             raise
-        self.run.stalls.away_s += self.testbed.now() - self._left_at
+        self.run.stalls.record_time_away(self.testbed.now() - self._left_at)
         try:
             value = self.runner.run(finish())
         finally:
@@ -114,7 +115,9 @@ class ScriptSession:
         if self.run.crash is not None:
             raise self.run.crash
         if failure := self.run.script.pop_deferred_step_failure():
-            raise self.as_undecided_if_environment_at_fault(Refused(failure.sentence))
+            raise self.as_undecided_if_environment_at_fault(
+                Refused(failure.sentence), FailureFacts.of_finding(failure)
+            )
         return value
 
     def sleep(self, seconds: float) -> None:
@@ -195,9 +198,9 @@ class ScriptSession:
         """
         run = self.run
 
-        async def execute(number: int, step: AnyStep) -> StepResult:
+        async def execute(number: int, step: AnyStep) -> tuple[StepResult, FailureFacts]:
             await run.execute_step(number, step)
-            return run.script.get_step_result_and_clear_failure(number)
+            return _take_step_result(run, number)
 
         step = _resolve_roles(self, step, next(self._calls)) if roles_of(step) else step
         try:
@@ -209,14 +212,14 @@ class ScriptSession:
                 self.logs.record_container_start(name)
             if isinstance(step, model.RunStep):
                 run.script.forget_seen_container_exit(step.name)
-            done = self.wait_for(execute(next(self._steps if is_listed else self._calls), step))
+            done, facts = self.wait_for(execute(next(self._steps if is_listed else self._calls), step))
         except (Unsupported, NodeError) as error:
             raise Refused(str(error)) from None
         if done.problem and isinstance(step, model.WaitStep | model.ExpectStep):
             kind = TimeoutError if isinstance(step, model.WaitStep) else AssertionError
-            raise self.as_undecided_if_environment_at_fault(kind(f"{done.what}: {done.problem}"))
+            raise self.as_undecided_if_environment_at_fault(kind(f"{done.what}: {done.problem}"), facts)
         if done.problem:
-            raise self.as_undecided_if_environment_at_fault(Refused(_error_with_output(done)))
+            raise self.as_undecided_if_environment_at_fault(Refused(_error_with_output(done)), facts)
         return done.said
 
     def _play_multi_target_steps(self, steps: list[AnyStep]) -> str:
@@ -229,22 +232,26 @@ class ScriptSession:
             return "".join(map(self.play, steps))
         checked = [self._validate_step(_resolve_roles(self, step, next(self._calls))) for step in steps]
 
-        async def execute() -> list[StepResult]:
+        async def execute() -> list[tuple[StepResult, FailureFacts]]:
             done = await execute_steps_simultaneously(self.run, {next(self._steps): step for step in checked})
-            return [self.run.script.get_step_result_and_clear_failure(result.number) for result in done]
+            return [_take_step_result(self.run, result.number) for result in done]
 
-        for result in self.wait_for(execute()):
+        for result, facts in self.wait_for(execute()):
             if result.problem:
-                raise self.as_undecided_if_environment_at_fault(Refused(result.problem))
+                raise self.as_undecided_if_environment_at_fault(Refused(result.problem), facts)
         return ""
 
-    def as_undecided_if_environment_at_fault(self, error: Exception) -> Exception:
+    def as_undecided_if_environment_at_fault(
+        self, error: Exception, facts: FailureFacts = NO_FACTS
+    ) -> Exception:
         """Return ``error``, or an Undecided in its place if Shoal or the machine may have caused it.
 
         If ``error`` is a Refused, TimeoutError or AssertionError, the replacement also inherits from that
         type.
         """
-        failed = Verdict((Finding("step", str(error), self.testbed.now()),))
+        # An AssertionError comes here again when it ends the script, so it has to keep its facts.
+        facts = vars(error).setdefault("_shoal_facts", facts)
+        failed = Verdict((facts.as_finding("step", str(error), self.testbed.now()),))
         reasons = self.run.parties.attribute_blame(failed, is_history=self.has_wrong_history).undecided
         if isinstance(error, Undecided) or not reasons:
             return error
@@ -319,7 +326,8 @@ def _check_simulator_supports_step(session: ScriptSession, alone: model.Scenario
             missing = catalogue.describe_missing_image(
                 step.container.image, f"a simulation cannot pull it, {NO_RESULT}: {instead}"
             )
-            raise session.as_undecided_if_environment_at_fault(Refused(missing))
+            facts = FailureFacts("no image", is_unknown=True)
+            raise session.as_undecided_if_environment_at_fault(Refused(missing), facts)
         if need.feature in (EngineFeature.IMAGE, EngineFeature.VERSION):
             session.note(need.reason)
             warn_of_stub_program(f"{need.reason}: for the real image instead of a stub, {instead}")
@@ -332,6 +340,12 @@ def warn_of_stub_program(text: str) -> None:
     """
     with warnings.catch_warnings(action="always"):
         warnings.warn(text, stacklevel=1)
+
+
+def _take_step_result(run: Run, number: int) -> tuple[StepResult, FailureFacts]:
+    """Return a step's result and the facts about its failure, which then no longer counts for the run."""
+    facts = run.log.failure_facts(number)
+    return run.script.get_step_result_and_clear_failure(number), facts
 
 
 def _resolve_roles(session: ScriptSession, step: AnyStep, number: int) -> AnyStep:

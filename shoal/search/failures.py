@@ -9,13 +9,11 @@ import re
 from typing import NamedTuple
 
 from shoal.judge.verdict import Finding
-from shoal.scenario.checks.disk_context import strip_disk_fault_remarks
 
-TOLD_BY_TEXT = ("step", "traffic", "invariant", "crash")
-"""The kinds of findings that have many possible causes, so that their text is part of their signature."""
 OF_A_MEMBER = ("exit", "recovery")
-"""The kinds of findings whose signature ignores which replica has failed, and after which fault."""
-_FIGURE = re.compile(r" [\d,]+ times\b|[0-9a-f]{6,}|\d+(?:[.,]\d+)*")
+"""The kinds of findings whose signature ignores which replica has failed."""
+_REPLICA = re.compile(r"[0-9a-f]{6,}|\d+(?:\.\d+)*")
+"""Matches the number or id in the name of a replica."""
 
 
 class FailureSignature(NamedTuple):
@@ -23,18 +21,10 @@ class FailureSignature(NamedTuple):
 
     kind: str
     subject: str
-    words: str = ""
+    cause: str = ""
 
 
 def signature(finding: Finding) -> FailureSignature:
     """Return the key by which a finding is compared with others. It omits times, values and ids."""
-    if finding.kind in OF_A_MEMBER:
-        cause = finding.sentence.partition("\n")[0].partition(". ")[0]
-        return FailureSignature(finding.kind, _FIGURE.sub("", finding.subject), _FIGURE.sub("", cause))
-    if finding.kind == "broken rule":  # a teacher's message can list any number of values
-        return FailureSignature(finding.kind, finding.subject, re.sub(r"\s*\S*\d\S*", "", finding.sentence))
-    if finding.kind in TOLD_BY_TEXT and not finding.judged_as:
-        return FailureSignature(
-            finding.kind, finding.subject, _FIGURE.sub("", strip_disk_fault_remarks(finding.sentence))
-        )
-    return FailureSignature(finding.kind, finding.subject, finding.judged_as)
+    subject = _REPLICA.sub("", finding.subject) if finding.kind in OF_A_MEMBER else finding.subject
+    return FailureSignature(finding.kind, subject, finding.judged_as or finding.cause)

@@ -97,8 +97,8 @@ def test_a_leader_that_appears_just_before_the_final_read_counts():
         ),
         (
             replace(RIGHT, stall=("node-1", 1, 2)),
-            S + "observers.parties.FailureCauseClassifier._describe_infrastructure_cause",
-            lambda *_, **__: "",
+            S + "observers.parties.FailureCauseClassifier._discount",
+            lambda *_, **__: None,
         ),
     ],
     ids=["an early fault", "another word for a leader", "a short settle", "one stream", "one party"],

@@ -41,7 +41,8 @@ from shoal.scenario.compose.networks import subnets_of, subnets_overlap
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.commands import last_line
-from shoal.scenario.worlds.testbed import StepFailed, Unsupported
+from shoal.scenario.worlds.failure_facts import FailureFacts
+from shoal.scenario.worlds.testbed import Unsupported, request_failure
 
 STEADY_S = 2.0
 """How long a container must run after a restart, to count as running."""
@@ -279,11 +280,11 @@ class ComposeProjectRunner:
                     await self._start_service(docker, name, node)
             for name in project.services_in_dependency_order:
                 await self._wait_for_service(docker, name, ends=False)
-        except ProjectStartFailed as error:
+        except ProjectStartFailed:
             self._testbed.crash_logs.scan_new_lines()
             if troubles := self._testbed.crash_logs.troubles:  # the project may be right
                 raise Unsupported(next(iter(troubles))) from None
-            raise StepFailed(str(error)) from None
+            raise
 
     async def _reject_substituted_image(self, docker: DockerClient, name: str, node: str) -> None:
         """Check that a container runs the image that its Compose file asks for.
@@ -324,7 +325,8 @@ class ComposeProjectRunner:
                 if ok(await self._testbed.request(node, "GET", f"/volumes/{name}")):
                     raise ProjectStartFailed(
                         f"{node} already has the volume {name}, which this run would use and delete: "
-                        "use another cluster, or remove it with docker volume rm"
+                        "use another cluster, or remove it with docker volume rm",
+                        FailureFacts("existing volume"),
                     )
 
     async def _run_compose(
@@ -351,7 +353,8 @@ class ComposeProjectRunner:
         if process.returncode:
             _log_output_tail(text, self._log)
             raise ProjectStartFailed(
-                f"docker compose {arguments[0]} {arguments[-1]} has failed on {node}: {last_line(text)}"
+                f"docker compose {arguments[0]} {arguments[-1]} has failed on {node}: {last_line(text)}",
+                FailureFacts(f"compose {arguments[0]} {arguments[-1]}"),
             )
         return text
 
@@ -375,7 +378,8 @@ class ComposeProjectRunner:
             )
             if not ok(renamed):
                 raise ProjectStartFailed(
-                    f"the container of {service} cannot get the name {name}: {error_message(renamed)}"
+                    f"the container of {service} cannot get the name {name}: {error_message(renamed)}",
+                    request_failure(renamed),
                 )
             docker.containers[name] = self._project.make_tracked_container(service, container)
             await self._reject_substituted_image(docker, name, node)
@@ -386,7 +390,7 @@ class ComposeProjectRunner:
             started, is_logged = "", False
             while True:
                 if not ok(answer := await docker.send_container_request(name, "GET", "/json")):
-                    raise ProjectStartFailed(error_message(answer))
+                    raise ProjectStartFailed(error_message(answer), request_failure(answer))
                 shown, now = json.loads(answer.text), timeouts.now()
                 state, restarts = shown["State"], shown["RestartCount"]
                 if state["StartedAt"] != started:

@@ -68,8 +68,10 @@ def play(
 
     def build_timeline(whole: Scenario, testbed: LiveTestbed) -> TimelinePlayer:
         made = TimelinePlayer(whole, testbed, seed, emit=emit)
-        made.executor.allows_local = allow_local
-        made.on_interrupt = on_interrupt
+        if allow_local:
+            made.allow_local_commands()
+        if on_interrupt is not None:
+            made.call_on_interrupt(on_interrupt)
         return made
 
     model = None

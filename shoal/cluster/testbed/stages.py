@@ -82,7 +82,7 @@ async def _deploy_project_for_experiments(
         testbed.undo_first.append(running.compose_down)
         testbed.is_disposable = True
         run, observers = Run(scenario, testbed), ClusterPacketMonitor(testbed)
-        run.executor.allows_local = True  # the user gave the command on the command line
+        run.executor.allow_local_commands()  # the user gave the command on the command line
         try:
             # Pools connect while the project starts.
             await observers.capture_matching_frames(
@@ -98,8 +98,7 @@ async def _deploy_project_for_experiments(
             await run.recovery.wait_for_propagation()
             calls.reset_time_origin(testbed.now())
             testbed.start_scenario_clock()
-            run.invariants.every_s = SPARSE_INTERVAL_S
-            await run.start_observers_and_traffic()
+            await run.start_observers_and_traffic(snapshot_every_s=SPARSE_INTERVAL_S)
             yield ProjectUnderTest(run, calls)
         finally:
             await observers.close()

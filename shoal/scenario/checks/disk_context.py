@@ -10,8 +10,6 @@ from shoal.scenario.faults.record import Fault
 from shoal.scenario.schema.crash_point import crash_point_of
 from shoal.scenario.schema.descriptions import describe_step
 
-_POINT, _POWER_FAILURE = "The last crash point before it:", "The power failure at"
-
 
 def append_disk_fault_remarks(finding: Finding, faults: Iterable[Fault]) -> Finding:
     """Append the last preceding crash point and power failure to the message of a finding.
@@ -23,21 +21,13 @@ def append_disk_fault_remarks(finding: Finding, faults: Iterable[Fault]) -> Find
     sentences = []
     crashes = [fault for fault in earlier if crash_point_of(fault.step)]
     if crashes and (what := describe_step(crashes[-1].step)) not in finding.sentence:
-        sentences.append(f'{_POINT} "{what}" at {crashes[-1].began:.1f} s')
+        sentences.append(f'The last crash point before it: "{what}" at {crashes[-1].began:.1f} s')
     strict = [fault for fault in earlier if any(loss.needs_strict_model() for loss in fault.losses or ())]
     if strict:
         sentences.append(
-            f"{_POWER_FAILURE} {strict[-1].began:.1f} s left a state that needs the strict disk model: "
-            "to see whether ext4 is affected, add `disk: ext4` to its step, or use the common recipe"
+            f"The power failure at {strict[-1].began:.1f} s left a state that needs the strict disk "
+            "model: to see whether ext4 is affected, add `disk: ext4` to its step, or use the common recipe"
         )
     if not sentences:
         return finding
     return replace(finding, sentence=". ".join([finding.sentence.removesuffix("."), *sentences]))
-
-
-def strip_disk_fault_remarks(sentence: str) -> str:
-    """Strip the remarks on crash points and power failures from a finding's message.
-
-    The same failure then has the same text in different runs.
-    """
-    return sentence.partition(f". {_POINT}")[0].partition(f". {_POWER_FAILURE}")[0]

@@ -6,11 +6,17 @@ import math
 from collections.abc import Sequence
 from fractions import Fraction
 
-from shoal.judge.verdict import Finding, Verdict
+from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.evidence import RunObservations
 from shoal.scenario.observers.parties import FailureCauseClassifier
 from shoal.scenario.results.traffic_figures import Sample, format_latency, format_percentage, percentile
-from shoal.scenario.workload.traffic import SAMPLES_MAX, FinishedTrafficSamples, describe_unsent_requests
+from shoal.scenario.workload.traffic import (
+    SAMPLES_MAX,
+    FinishedTrafficSamples,
+    describe_unsent_requests,
+    sample_failure,
+)
+from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 
 
 def check_traffic_limits(run: RunObservations) -> Verdict:
@@ -46,7 +52,8 @@ def _check_error_rate(
     )
     if failed:
         text += f": {failed[-1].said}"
-    return _check_share_of_bad_requests(traffic, failed, percent, text, parties)
+    facts = sample_failure(failed[-1]) if failed else NO_FACTS
+    return _check_share_of_bad_requests(traffic, failed, percent, text, facts, parties)
 
 
 def _check_latency(
@@ -68,7 +75,7 @@ def _check_latency(
     if measured_s > limit_s:
         limit_s += traffic.overhead_s
     slow = [sample for sample in samples if sample.took_s > limit_s]
-    return _check_share_of_bad_requests(traffic, slow, 100 - percent, text, parties)
+    return _check_share_of_bad_requests(traffic, slow, 100 - percent, text, FailureFacts(name), parties)
 
 
 def _check_share_of_bad_requests(
@@ -76,6 +83,7 @@ def _check_share_of_bad_requests(
     bad: Sequence[Sample],
     percent: Fraction,
     text: str,
+    facts: FailureFacts,
     parties: FailureCauseClassifier,
 ) -> Verdict:
     """Return a failed verdict with the message ``text`` if over ``percent`` of requests are in ``bad``.
@@ -96,7 +104,7 @@ def _check_share_of_bad_requests(
 
     # Excused requests come last, so the finding is excused only if the others keep the limit.
     one_too_many = sorted(bad, key=is_excused)[allowed]
-    finding = Finding("traffic", f"{name}: {text}", one_too_many.ended, subject=name)
+    finding = facts.as_finding("traffic", f"{name}: {text}", one_too_many.ended, subject=name)
     return parties.attribute_blame(Verdict((finding,)))
 
 

@@ -11,6 +11,7 @@ from shoal.node.model.reference import parse_image_reference
 from shoal.scenario.docker.commands import ContainerCommandRunner, TrackedContainer, last_line
 from shoal.scenario.docker.container_body import container_create_request_body
 from shoal.scenario.schema.containers import ScenarioContainer, ScenarioNetwork
+from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import Outcome, Testbed
 
 Verb = Literal["start", "stop", "kill", "restart", "crash", "pause", "unpause"]
@@ -105,6 +106,8 @@ class DockerClient(ContainerCommandRunner):
             if ok(outcome):
                 error = json.loads(outcome.text.splitlines()[-1]).get("error")
                 outcome = Outcome(-1, error) if error else await self._testbed.request(*create)
+            elif outcome.code in (403, 404):
+                return Outcome(outcome.code, outcome.text, facts=FailureFacts("no image", is_certain=True))
         if outcome.code == 201:
             outcome = await self._testbed.request(spec.on, "POST", f"/containers/{quote(name)}/start")
         if ok(outcome):

@@ -13,7 +13,8 @@ from shoal.node.runtime.console import LOST
 from shoal.scenario.docker.http_exchange import WrongResponse, check_response, http_request_command
 from shoal.scenario.schema.containers import ScenarioContainer
 from shoal.scenario.schema.http_request import HttpRequest
-from shoal.scenario.worlds.testbed import Outcome, StepFailed, Testbed
+from shoal.scenario.worlds.failure_facts import FailureFacts
+from shoal.scenario.worlds.testbed import Outcome, StepFailed, Testbed, command_failure
 
 COMMAND_S = 60.0
 """The default timeout of a command."""
@@ -36,7 +37,8 @@ NOT_FOUND = 127
 OVERHEAD_TRIES = 5
 NO_ANSWER = "no answer within"
 NO_RESULT = "so Shoal does not know its result"
-"""An error message with these words makes a run undecided, and does not fail it (observers/parties.py)."""
+DEFAULT_TIMEOUT = FailureFacts("default timeout", is_unknown=True)
+SIMULATOR_ABORT = FailureFacts("aborted by the simulator", is_unknown=True)
 SAID_MAX = 4000
 """How many characters of a command's output are kept."""
 ERROR_MAX = 400
@@ -125,10 +127,14 @@ class ContainerCommandRunner:
         deadline, limit_s = timeouts.Deadline(within_s), timeout_s or COMMAND_S
         while (outcome := await self.execute(name, command, limit_s)).code:
             if outcome.is_late and timeout_s is None:
-                raise StepFailed(describe_default_timeout(key))
+                raise StepFailed(describe_default_timeout(key), DEFAULT_TIMEOUT)
             if deadline.is_over() or (outcome.is_late and limit_s >= within_s):
-                reason = describe_simulator_abort(outcome) or _describe_failure(outcome)
-                raise StepFailed(reason or "the command has ended without an exit code")
+                if abort := describe_simulator_abort(outcome):
+                    raise StepFailed(abort, SIMULATOR_ABORT)
+                reason = _describe_failure(outcome)
+                raise StepFailed(
+                    reason or "the command has ended without an exit code", command_failure(outcome)
+                )
             await self._testbed.sleep_until(self._testbed.now() + timeouts.GAP_S)
 
     async def was_command_executed(self, name: str, outcome: Outcome) -> bool:
@@ -158,12 +164,18 @@ class ContainerCommandRunner:
         command = ("timeout", self._format_timeout(timeout_s), *http_request_command(request))
         outcome = await self.execute(source, command, timeout_s + self._startup_grace_s, is_own=True)
         if outcome.code in TIMED_OUT:
-            return Outcome(outcome.code, f"{NO_ANSWER} {self._format_timeout(timeout_s)} s")
+            return Outcome(
+                outcome.code,
+                f"{NO_ANSWER} {self._format_timeout(timeout_s)} s",
+                facts=FailureFacts("timeout"),
+            )
         if not request.explicit_option_names:
-            return outcome
+            return replace(outcome, status=wget_status(last_line(outcome.text))) if outcome.code else outcome
         if outcome.code in (NOT_EXECUTABLE, NOT_FOUND):
             return Outcome(
-                outcome.code, f"{source} lacks BusyBox, {NO_RESULT}: send it from an alpine container"
+                outcome.code,
+                f"{source} lacks BusyBox, {NO_RESULT}: send it from an alpine container",
+                facts=FailureFacts("no BusyBox", is_unknown=True),
             )
         # A server that answers without reading the whole body resets the connection afterwards.
         if outcome.code and not (outcome.code == 1 and outcome.streams[1].startswith("HTTP/")):
@@ -171,7 +183,7 @@ class ContainerCommandRunner:
         try:
             check_response(request, outcome.streams[1])
         except WrongResponse as error:
-            return Outcome(1, str(error))
+            return Outcome(1, str(error), status=error.status)
         return replace(outcome, code=0)
 
     async def overhead_s(self, source: str) -> float:
@@ -219,7 +231,7 @@ class ContainerCommandRunner:
             serving.cancel()
             await asyncio.gather(serving, return_exceptions=True)
         if outcome.code != 0:
-            raise StepFailed(last_line(outcome.text))
+            raise StepFailed(last_line(outcome.text), command_failure(outcome))
         return size * 8 / max(took_s - start_s, CLOCK_S)
 
     async def _run_and_time(self, name: str, text: str, limit_s: float) -> tuple[Outcome, float]:
@@ -227,6 +239,12 @@ class ContainerCommandRunner:
         begun = self._testbed.now()
         outcome = await self.execute(name, ("sh", "-c", text), limit_s)
         return outcome, self._testbed.now() - begun
+
+
+def wget_status(error: str) -> int:
+    """Return the HTTP status in wget's error line, which is its only report of it; 0 if there is none."""
+    found = re.search(r"server returned error: HTTP/\S+ (\d{3})", error)
+    return int(found[1]) if found else 0
 
 
 def describe_default_timeout(key: str) -> str:

@@ -24,6 +24,10 @@ _LAST_CHUNK = re.compile(r"^0+(;.*)?\r?\n([^\r\n]+\r?\n)*\r?\n\Z", re.MULTILINE)
 class WrongResponse(Exception):
     """A response is missing, is cut short, or has an unexpected status."""
 
+    def __init__(self, text: str, status: int = 0) -> None:
+        super().__init__(text)
+        self.status = status
+
 
 def http_request_command(request: HttpRequest) -> tuple[str, ...]:
     """Return the command line that sends an HTTP request from inside a container.
@@ -61,9 +65,11 @@ def check_response(request: HttpRequest, response: str) -> None:
         raise WrongResponse("the connection ended without an HTTP response")
     status, line = int(head["status"]), head["line"].strip()
     if request.expected_statuses and status not in request.expected_statuses:
-        raise WrongResponse(f"server returned {line}, not {' or '.join(map(str, request.expected_statuses))}")
+        raise WrongResponse(
+            f"server returned {line}, not {' or '.join(map(str, request.expected_statuses))}", status
+        )
     if not request.expected_statuses and status >= 400:
-        raise WrongResponse(f"server returned error: {line}")
+        raise WrongResponse(f"server returned error: {line}", status)
     has_body = request.method != "HEAD" and status not in (204, 304)
     if has_body and not _is_body_complete(head["fields"].lower(), response[head.end() :]):
         raise WrongResponse("the connection ended in the middle of the response")

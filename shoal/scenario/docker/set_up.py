@@ -13,7 +13,13 @@ from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.schema.containers import ScenarioContainer
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.worlds.testbed import StepFailed, Testbed, describe_error_and_record_timeout
+from shoal.scenario.worlds.failure_facts import INVALID_NETWORK, FailureFacts
+from shoal.scenario.worlds.testbed import (
+    StepFailed,
+    Testbed,
+    describe_error_and_record_timeout,
+    request_failure,
+)
 
 POLL_S = 0.02
 INGRESS = "ingress"
@@ -44,7 +50,9 @@ async def run_setup_commands(scenario: Scenario, docker: DockerClient) -> None:
                 await docker.run_until_success(name, setup.command, setup.within, timeout_s, "within")
             except StepFailed as error:
                 command = shlex.join(setup.command)
-                raise StepFailed(f"the setup command {command} fails in {name}: {error}") from None
+                raise StepFailed(
+                    f"the setup command {command} fails in {name}: {error}", error.facts.during(command)
+                ) from None
 
 
 async def _create_networks(scenario: Scenario, testbed: Testbed, docker: DockerClient) -> None:
@@ -54,12 +62,16 @@ async def _create_networks(scenario: Scenario, testbed: Testbed, docker: DockerC
             outcome = await docker.remove_network(testbed.node_names()[0], INGRESS)
             if not ok(outcome) and outcome.code != 404:
                 raise StepFailed(
-                    f"the network {INGRESS} must be replaced, but is in use: {error_message(outcome)}"
+                    f"the network {INGRESS} must be replaced, but is in use: {error_message(outcome)}",
+                    FailureFacts("ingress in use"),
                 )
         for node in network.on or everywhere:
             outcome = await docker.create_network(node, name, network)
             if not ok(outcome):
-                raise StepFailed(f"network {name} cannot be created on {node}: {error_message(outcome)}")
+                raise StepFailed(
+                    f"network {name} cannot be created on {node}: {error_message(outcome)}",
+                    request_failure(outcome, INVALID_NETWORK).during(f"network {name}"),
+                )
     # Changes arrive in order: a node that knows the last network knows all of them.
     shared = [name for name, network in scenario.networks.items() if network.driver == "overlay"]
     if not shared:
@@ -69,7 +81,9 @@ async def _create_networks(scenario: Scenario, testbed: Testbed, docker: DockerC
         while not await docker.is_network_visible_on_node(node, shared[-1]):
             if deadline.is_over():
                 timeout = TimedOut(f"{node} has not learned of network {shared[-1]}")
-                raise StepFailed(describe_error_and_record_timeout(timeout, testbed))
+                raise StepFailed(
+                    describe_error_and_record_timeout(timeout, testbed), FailureFacts.of_error(timeout)
+                )
             await testbed.sleep_until(testbed.now() + POLL_S)
 
 
@@ -81,7 +95,8 @@ async def _run_containers(scenario: Scenario, docker: DockerClient) -> None:
         for (name, container), outcome in zip(batch.items(), outcomes, strict=True):
             if not ok(outcome):
                 raise StepFailed(
-                    f"container {name} cannot be run on {container.on}: {error_message(outcome)}"
+                    f"container {name} cannot be run on {container.on}: {error_message(outcome)}",
+                    request_failure(outcome).during(f"container {name}"),
                 )
 
 
@@ -91,7 +106,10 @@ async def _create_services(scenario: Scenario, testbed: Testbed) -> None:
     for name, service in scenario.services.items():
         outcome = await swarm.create_service(name, service)
         if not ok(outcome):
-            raise StepFailed(f"service {name} cannot be created: {error_message(outcome)}")
+            raise StepFailed(
+                f"service {name} cannot be created: {error_message(outcome)}",
+                request_failure(outcome).during(f"service {name}"),
+            )
     deadline = timeouts.Deadline(what="the services")
     for name in scenario.services:
         while True:
@@ -101,7 +119,7 @@ async def _create_services(scenario: Scenario, testbed: Testbed) -> None:
             except StepFailed as error:
                 if deadline.is_over():
                     reason = f"service {name} does not run after {timeouts.HANG_S:g} s: {error}"
-                    raise StepFailed(reason) from None
+                    raise StepFailed(reason, error.facts.during(f"service {name}")) from None
             await testbed.sleep_until(testbed.now() + SERVICE_POLL_S)
 
 

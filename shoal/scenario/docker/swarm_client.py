@@ -14,6 +14,7 @@ from shoal.scenario.docker.service_body import apply_update_to_service_spec, ser
 from shoal.scenario.docker.service_state import ServiceState, service_state
 from shoal.scenario.schema import swarm_steps as steps
 from shoal.scenario.schema.services import ScenarioService
+from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import Outcome, StepFailed, Testbed
 
 ANSWER_S = 2.0
@@ -93,18 +94,21 @@ class SwarmClient:
         )
         answers = [await self._testbed.request(manager, "GET", path) for path in paths]
         if not all(ok(answer) for answer in answers):
-            raise StepFailed(f"there is no service {service}, or {manager} does not answer")
+            raise StepFailed(
+                f"there is no service {service}, or {manager} does not answer",
+                FailureFacts("service not readable"),
+            )
         services, tasks, up_to_date, nodes = (json.loads(answer.text) for answer in answers)
         for listed in services:
             if listed["Spec"]["Name"] == service:
                 return service_state(listed, tasks, up_to_date, nodes)
-        raise StepFailed(f"there is no service {service}")
+        raise StepFailed(f"there is no service {service}", FailureFacts("no service"))
 
     async def require_converged(self, service: str) -> None:
         """Raise StepFailed unless all wanted tasks of a service run, and no others."""
         state = await self.read_service_state(service)
         if not state.is_converged:
-            raise StepFailed(str(state))
+            raise StepFailed(str(state), FailureFacts("not converged"))
 
     async def _find_manager(self) -> str:
         """Return the name of a swarm manager that responds. If none does, fall back to the first node."""

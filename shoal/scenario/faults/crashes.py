@@ -17,6 +17,7 @@ from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import Fault, FaultHistory
 from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.schema.model import KillStep
+from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import ArmedCrashPoint, DataFolderFaultInjector, StepFailed, Testbed
 
 POLL_S = 0.05
@@ -38,11 +39,12 @@ class CrashInjector:
         """Kill a container, or arm its crash point. Raises StepFailed and Unsupported."""
         try:
             if (placed := self.docker.containers.get(step.container)) is None:
-                raise StepFailed(f'there is no container "{step.container}"')
+                raise StepFailed(f'there is no container "{step.container}"', FailureFacts("no container"))
             folders = await self.testbed.data_folders(placed.node, step.container)
         except (StepFailed, NodeError) as error:
             self.record.record_failed_injection(self.record.record_fault_start(number, step), str(error))
-            raise StepFailed(str(error)) from None
+            facts = error.facts if isinstance(error, StepFailed) else FailureFacts.of_error(error)
+            raise StepFailed(str(error), facts) from None
         armed = await folders.arm_crash_point(step.point, seed) if step.point else None
         fault = self.record.record_fault_start(number, step)
         fault.is_armed = armed is not None
@@ -64,7 +66,7 @@ class CrashInjector:
         if armed is None:
             await asyncio.wait([crashing])
         if fault.warnings:
-            raise StepFailed("; ".join(fault.warnings))
+            raise StepFailed("; ".join(fault.warnings), FailureFacts("not killed"))
 
     async def _kill_at_crash_point(
         self, fault: Fault, step: KillStep, folders: DataFolderFaultInjector, armed: ArmedCrashPoint

@@ -18,7 +18,13 @@ from shoal.scenario.faults.crashes import CrashInjector
 from shoal.scenario.faults.new_address import block_reuse_of_old_addresses, dynamic_addresses
 from shoal.scenario.faults.record import ROUNDING_S, Fault, FaultHistory
 from shoal.scenario.schema import model
-from shoal.scenario.worlds.testbed import StepFailed, Testbed, describe_error_and_record_timeout
+from shoal.scenario.worlds.failure_facts import FailureFacts
+from shoal.scenario.worlds.testbed import (
+    StepFailed,
+    Testbed,
+    describe_error_and_record_timeout,
+    request_failure,
+)
 
 CONFLICT = 409
 UNDO_S = 30.0
@@ -28,7 +34,7 @@ UNDO_S = 30.0
 class LifecycleStepExecutor:
     """Executes the steps `kill`, `start`, `pause`, `restart` and `command`, and records them as faults.
 
-    ``not_returned`` gets the fault and a message if a node or container fails to come back.
+    ``not_returned`` gets the fault, a message and the facts if a node or container fails to come back.
     """
 
     def __init__(
@@ -38,7 +44,7 @@ class LifecycleStepExecutor:
         record: FaultHistory,
         counter: FaultEffectCounter,
         tasks: TaskScope,
-        not_returned: Callable[[Fault, str], None],
+        not_returned: Callable[[Fault, str, FailureFacts], None],
     ) -> None:
         self._testbed, self._docker, self._record, self._counter = testbed, docker, record, counter
         self._tasks, self._not_returned = tasks, not_returned
@@ -94,7 +100,7 @@ class LifecycleStepExecutor:
             try:
                 await self._docker.run_until_success(step.container, step.undo, UNDO_S, step.timeout)
             except StepFailed as error:
-                self._not_returned(fault, f"its undo has failed: {error}")
+                self._not_returned(fault, f"its undo has failed: {error}", error.facts)
 
         fault = self._record.record_fault_start(number, step)
         try:
@@ -175,12 +181,17 @@ class LifecycleStepExecutor:
             else:
                 await self._apply_step_to_node(step)
         except NodeError as error:
-            raise StepFailed(describe_error_and_record_timeout(error, self._testbed)) from None
+            raise StepFailed(
+                describe_error_and_record_timeout(error, self._testbed), FailureFacts.of_error(error)
+            ) from None
 
     async def _apply_step_to_node(self, step: model.LifecycleStep) -> None:
         node = step.node
         if isinstance(step, model.StartStep) == (node in self._docker.living):
-            raise StepFailed(f"{node} runs already" if node in self._docker.living else f"{node} is down")
+            raise StepFailed(
+                f"{node} runs already" if node in self._docker.living else f"{node} is down",
+                FailureFacts("state of the node"),
+            )
         match step:
             case model.KillStep():
                 self._docker.living.pop(node, None)
@@ -198,7 +209,7 @@ class LifecycleStepExecutor:
     async def _apply_step_to_container(self, step: model.LifecycleStep) -> None:
         name = step.container
         if name not in self._docker.containers:
-            raise StepFailed(f'there is no container "{name}"')
+            raise StepFailed(f'there is no container "{name}"', FailureFacts("no container"))
         if isinstance(step, model.RestartStep) and step.loses_files:
             placed = self._docker.containers[name]
             outcome = await (
@@ -213,7 +224,7 @@ class LifecycleStepExecutor:
         else:
             outcome = await self._docker.change_state(name, cast("Verb", type(step).__struct_config__.tag))
         if not is_success_or_unchanged(outcome):
-            raise StepFailed(error_message(outcome))
+            raise StepFailed(error_message(outcome), request_failure(outcome))
 
     # -- returning --------------------------------------------------------------------------------
 
@@ -238,7 +249,7 @@ class LifecycleStepExecutor:
                 not self._docker.knows_all or self._docker.was_container_host_killed(step.container)
             )
             if not (is_early and is_gone):
-                self._not_returned(fault, f"{step.target_name} has not come back: {error}")
+                self._not_returned(fault, f"{step.target_name} has not come back: {error}", error.facts)
 
     async def _start_or_resume(self, step: model.LifecycleStep) -> None:
         """Start the target of a kill, or resume the target of a pause. Raises StepFailed."""
@@ -250,9 +261,11 @@ class LifecycleStepExecutor:
             try:
                 await self._testbed.resume_node(step.node)
             except NodeError as error:
-                raise StepFailed(describe_error_and_record_timeout(error, self._testbed)) from None
+                raise StepFailed(
+                    describe_error_and_record_timeout(error, self._testbed), FailureFacts.of_error(error)
+                ) from None
         else:
             outcome = await self._docker.change_state(step.container, "unpause")
             is_over = ok(outcome) or outcome.code == CONFLICT or "is not paused" in outcome.text
             if not is_over:
-                raise StepFailed(error_message(outcome))
+                raise StepFailed(error_message(outcome), request_failure(outcome))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant
+from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant, ProblemKey
 from shoal.scenario.invariants.snapshot import NodeSnapshot, SwarmSnapshot
 
 
@@ -18,7 +18,9 @@ class BalancerBackendsInvariant(ConvergenceInvariant):
     )
     within_s = SETTLE_S
 
-    def find_mismatches(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
+    def find_mismatches(
+        self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]
+    ) -> dict[ProblemKey, str]:
         running = _running_task_addresses(snapshot)
         networks = {network.id: network.name for network in snapshot.networks}
         mismatches = {}
@@ -28,7 +30,9 @@ class BalancerBackendsInvariant(ConvergenceInvariant):
                 for service, known in services.items():
                     right = running.get((network, service), set())
                     if set(known) != right:
-                        mismatches[f"{where} {service} {sorted(known)} {sorted(right)}"] = (
+                        mismatches[
+                            ProblemKey("back ends", f"{where} {service} {sorted(known)} {sorted(right)}")
+                        ] = (
                             f"{where}: connections to {service} go to {', '.join(known) or 'no task'} "
                             f"instead of {', '.join(sorted(right)) or 'no task'}"
                         )

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import ClassVar, NamedTuple
 
 from shoal.judge.verdict import Finding
 from shoal.kvstore.store import Transaction
@@ -39,6 +39,15 @@ SETTLE_S = 5.0
 and waits at most 4 s for the response to a transaction."""
 
 
+class ProblemKey(NamedTuple):
+    """Identifies one inconsistency from snapshot to snapshot."""
+
+    cause: str
+    """Its kind, without names or values. This becomes the cause of its finding."""
+    place: str = ""
+    """What tells it from others of its kind, such as a node and an address."""
+
+
 class Invariant:
     """The base class of invariants. Subclasses check swarm snapshots, frames or store transactions."""
 
@@ -50,8 +59,8 @@ class Invariant:
     """The grace period: how long a problem may last before it is a violation."""
 
     def __init__(self) -> None:
-        self._since: dict[str, float] = {}
-        self._reported: dict[str, None] = {}
+        self._since: dict[ProblemKey, float] = {}
+        self._reported: dict[ProblemKey, None] = {}
 
     def find_violations(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         """Return the violations in a snapshot of the swarm. Snapshots arrive in chronological order."""
@@ -69,9 +78,9 @@ class Invariant:
         """Return a message for each thing that could not be checked. Called at the end of a run."""
         return ()
 
-    def make_finding(self, at: float, message: str) -> Finding:
+    def make_finding(self, at: float, message: str, cause: str = "") -> Finding:
         """Return a finding that says this invariant was violated ``at`` seconds into the run."""
-        return Finding("invariant", message, at, subject=self.name)
+        return Finding("invariant", message, at, subject=self.name, cause=cause)
 
     @property
     def has_problems(self) -> bool:
@@ -86,7 +95,7 @@ class Invariant:
         self._since.clear()
 
     def violations_past_grace_period(
-        self, at: float, problems: Mapping[str, str], slow: Mapping[str, float] | None = None
+        self, at: float, problems: Mapping[ProblemKey, str], slow: Mapping[ProblemKey, float] | None = None
     ) -> list[Finding]:
         """Return a finding for each inconsistency that has outlasted the invariant's grace period.
 
@@ -102,7 +111,7 @@ class Invariant:
             if subject not in self._reported and at - since >= (slow or {}).get(subject, self.within_s)
         ]
         self._reported.update(dict.fromkeys(new))
-        return [self.make_finding(at, problems[subject]) for subject in new]
+        return [self.make_finding(at, problems[subject], subject.cause) for subject in new]
 
 
 class ConvergenceInvariant(Invariant):
@@ -111,7 +120,9 @@ class ConvergenceInvariant(Invariant):
     A scenario uses the same rules to see when a swarm has converged.
     """
 
-    def find_mismatches(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
+    def find_mismatches(
+        self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]
+    ) -> dict[ProblemKey, str]:
         """Return the current mismatches between these nodes and the store, as descriptions by stable key."""
         raise NotImplementedError
 

@@ -12,7 +12,7 @@ from shoal.judge.verdict import Finding
 from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.node.model.address import format_ip, is_in_subnet, is_link_local, parse_cidr
 from shoal.node.wire import ethernet
-from shoal.scenario.invariants.invariant import Invariant
+from shoal.scenario.invariants.invariant import Invariant, ProblemKey
 from shoal.scenario.invariants.snapshot import NetworkSnapshot, SwarmSnapshot
 
 FRAMES_MAX = 100_000
@@ -78,16 +78,16 @@ class NetworkIsolationInvariant(Invariant):
             self._record_frame_origin(hop.frame, (node, hop.segment_name))
         elif hop.forwarding_stage == "encapsulate":
             self._record_frame_origin(hop.frame, (ANYWHERE, hop.segment_name))
-        elif hop.forwarding_stage == "deliver" and (what := self._describe_wrong_delivery(node, hop)):
-            return self._report_once(hop.at, what)
+        elif hop.forwarding_stage == "deliver" and (wrong := self._describe_wrong_delivery(node, hop)):
+            return self._report_once(hop.at, *wrong)
         return ()
 
-    def _report_once(self, at: float, what: str) -> list[Finding]:
+    def _report_once(self, at: float, cause: str, what: str) -> list[Finding]:
         """Return a list with a finding for the violation ``what``, or [] if it was already reported."""
-        if what in self._reported:
+        if (key := ProblemKey(cause, what)) in self._reported:
             return []
-        self._reported[what] = None
-        return [self.make_finding(at, what)]
+        self._reported[key] = None
+        return [self.make_finding(at, what, cause)]
 
     def _record_frame_origin(self, frame: bytes, place: tuple[str, str]) -> None:
         places = self._origins_of_frame(frame)
@@ -103,30 +103,31 @@ class NetworkIsolationInvariant(Invariant):
         if self._unchecked:
             yield f"{self._unchecked:,} frames were delivered after it had forgotten where they were sent"
 
-    def _describe_wrong_delivery(self, node: str, hop: ObservedFrameHop) -> str:
+    def _describe_wrong_delivery(self, node: str, hop: ObservedFrameHop) -> tuple[str, str] | None:
+        """Return the cause and the message if a frame must not be delivered here; otherwise None."""
         places = self._origins_of_frame(hop.frame)
         self._unchecked += self._has_forgotten and not places
         if places and (node, hop.segment_name) not in places and (ANYWHERE, hop.segment_name) not in places:
             sent = ", ".join(f"{segment} on {where or 'any node'}" for where, segment in places)
-            return (
+            return "other segment", (
                 f"a frame sent in {sent} was delivered "
                 f"to {hop.bridge_port_name} in {hop.segment_name} on {node}"
             )
         frame = hop.frame
         name = hop.segment_name.partition("/")[0]
         if frame[12:14] not in SOURCES or hop.bridge_port_name.partition("/")[0] == node:
-            return ""  # the host's own firewall decides about these
+            return None  # the host's own firewall decides about these
         source = frame[SOURCES[frame[12:14]]]
         delivered = f"was delivered to {hop.bridge_port_name} on {node} in {name}"
         if not any(source) or is_link_local(source):
-            return ""  # no router forwards these
+            return None  # no router forwards these
         for other, block in self._foreign.get((node, name), ()):
             if is_in_subnet(source, *block):
-                return f"a frame from {format_ip(source)} (network {other}) {delivered}"
+                return "other bridge", f"a frame from {format_ip(source)} (network {other}) {delivered}"
         own = self._own.get((node, name))
         if own is not None and not any(is_in_subnet(source, *block) for block in own):
-            return f"a frame from {format_ip(source)} {delivered}, which is an internal network"
-        return ""
+            return "internal", f"a frame from {format_ip(source)} {delivered}, which is an internal network"
+        return None
 
 
 def _parse_subnets(network: NetworkSnapshot) -> list[Block]:

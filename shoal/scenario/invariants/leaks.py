@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from shoal.judge.verdict import Finding
 from shoal.node.state import keys
 from shoal.node.state.transactions import AUXILIARY_HOLDER, GATEWAY_HOLDER
-from shoal.scenario.invariants.invariant import SETTLE_S, Invariant, connected_fault_free_nodes
+from shoal.scenario.invariants.invariant import SETTLE_S, Invariant, ProblemKey, connected_fault_free_nodes
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 
 PER_NETWORK = (keys.ENDPOINTS, keys.ADDRESSES, keys.LAST_ADDRESS)
@@ -30,16 +30,19 @@ class NoResourceLeakInvariant(Invariant):
         return self.violations_past_grace_period(snapshot.at, problems)
 
 
-def _leaked_addresses(snapshot: SwarmSnapshot) -> Iterator[tuple[str, str]]:
+def _leaked_addresses(snapshot: SwarmSnapshot) -> Iterator[tuple[ProblemKey, str]]:
     holders = {(endpoint.network, endpoint.id) for endpoint in snapshot.endpoints}
     holders |= {(network, service.id) for service in snapshot.services for network in service.addresses}
     names = {network.id: network.name for network in snapshot.networks}
     for (network, address), holder in snapshot.addresses.items():
         if network not in names:
-            yield f"address {network} {address}", f"{address} is still taken, but its network was removed"
+            yield (
+                ProblemKey("address", f"{network} {address}"),
+                f"{address} is still taken, but its network was removed",
+            )
         elif not is_gateway_or_auxiliary_holder(holder) and (network, holder) not in holders:
             yield (
-                f"address {network} {address}",
+                ProblemKey("address", f"{network} {address}"),
                 f"{address} in network {names[network]} belongs to {holder[:12]}, which does not exist",
             )
 
@@ -49,26 +52,29 @@ def is_gateway_or_auxiliary_holder(holder: str) -> bool:
     return holder == GATEWAY_HOLDER or holder.startswith(AUXILIARY_HOLDER)
 
 
-def _leaked_keys(snapshot: SwarmSnapshot) -> Iterator[tuple[str, str]]:
+def _leaked_keys(snapshot: SwarmSnapshot) -> Iterator[tuple[ProblemKey, str]]:
     if snapshot.keys is None:
         return
     for key in snapshot.keys:
         for prefix in PER_NETWORK:
             network = key.removeprefix(prefix).partition("/")[0]
             if key.startswith(prefix) and keys.NETWORKS + network not in snapshot.keys:
-                yield f"key {key}", f"the store still has {key}, but its network was removed"
+                yield ProblemKey("key", key), f"the store still has {key}, but its network was removed"
 
 
-def _leaked_ports(snapshot: SwarmSnapshot) -> Iterator[tuple[str, str]]:
+def _leaked_ports(snapshot: SwarmSnapshot) -> Iterator[tuple[ProblemKey, str]]:
     for node in connected_fault_free_nodes(snapshot):
         for protocol, port in sorted({*node.ports} - {*node.published}):
             yield (
-                f"port {node.name} {port}",
+                ProblemKey("port", f"{node.name} {port}"),
                 f"port {port}/{protocol} of {node.name} is taken, but no running container publishes it",
             )
 
 
-def _leaked_tasks(snapshot: SwarmSnapshot) -> Iterator[tuple[str, str]]:
+def _leaked_tasks(snapshot: SwarmSnapshot) -> Iterator[tuple[ProblemKey, str]]:
     for node in snapshot.nodes.values():
         for name in node.leaked_tasks:
-            yield f"task {node.name} {name}", f"task {name} still runs on {node.name}, but nothing needs it"
+            yield (
+                ProblemKey("task", f"{node.name} {name}"),
+                f"task {name} still runs on {node.name}, but nothing needs it",
+            )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable, Iterator, Mapping
 
-from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant
+from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant, ProblemKey
 from shoal.scenario.invariants.snapshot import (
     SWARM,
     EndpointSnapshot,
@@ -35,13 +35,15 @@ class DnsInvariant(ConvergenceInvariant):
         self._made_of: tuple[object, ...] = ()
         self._expected: Zones = {}
 
-    def find_mismatches(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
+    def find_mismatches(
+        self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]
+    ) -> dict[ProblemKey, str]:
         networks = {network.id: network.name for network in snapshot.networks}
         with_names = [n for n in snapshot.networks if n.scope == SWARM and n.subnets]
         zones = self._cached_expected_zones(snapshot)
         # A node's part of a swarm's macvlan or ipvlan has an id that begins with that of the swarm's.
         lans = tuple(n.id for n in snapshot.networks if n.scope == SWARM and n.driver in LAN_DRIVERS)
-        mismatches: dict[str, str] = {}
+        mismatches: dict[ProblemKey, str] = {}
         for node in nodes:
             for identity, known in node.names.items():
                 expected = zones.get(identity, {})
@@ -52,7 +54,7 @@ class DnsInvariant(ConvergenceInvariant):
             joined = {endpoint.network for endpoint in node.endpoints}
             for network in with_names:
                 if network.id in joined and network.id not in node.names:
-                    mismatches[f"{node.name} {network.id}"] = (
+                    mismatches[ProblemKey("missing zone", f"{node.name} {network.id}")] = (
                         f"{node.name} has no names for network {network.name}"
                     )
         return mismatches
@@ -87,12 +89,12 @@ def _keep_only_expected_records(
 
 def _dns_record_mismatches(
     where: str, names: Mapping[str, tuple[str, ...]], expected: Mapping[str, tuple[str, ...]]
-) -> Iterator[tuple[str, str]]:
+) -> Iterator[tuple[ProblemKey, str]]:
     for name in dict.fromkeys((*names, *expected)):
         answered, right = sorted(names.get(name, ())), sorted(expected.get(name, ()))
         if answered != right:
             yield (
-                f"{where} {name} {answered} {right}",
+                ProblemKey("wrong record", f"{where} {name} {answered} {right}"),
                 f"{where}: {name} resolves to {', '.join(answered) or 'no address'} "
                 f"instead of {', '.join(right) or 'no address'}",
             )

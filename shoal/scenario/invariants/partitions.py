@@ -9,7 +9,7 @@ from shoal.node.chaos.kinds import Partition, Plane
 from shoal.node.chaos.refusals import is_reset_or_icmp_error
 from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.node.swarm.address_book import LAN
-from shoal.scenario.invariants.invariant import Invariant
+from shoal.scenario.invariants.invariant import Invariant, ProblemKey
 from shoal.scenario.invariants.snapshot import FaultSnapshot, SwarmSnapshot
 
 
@@ -48,7 +48,11 @@ class PartitionBlocksFramesInvariant(Invariant):
                 self._pending[fault, what] = None
 
     def find_violations(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        problems = {what: what for fault, what in self._pending if fault in snapshot.faults}
+        problems = {
+            ProblemKey("crossing frame", what): what
+            for fault, what in self._pending
+            if fault in snapshot.faults
+        }
         self._pending = {}
         watched, self._cuts = self._cuts, {}
         for fault in _partitions_blocking_inbound(snapshot):
@@ -76,10 +80,14 @@ class NoSilentFrameLossInvariant(Invariant):
 
     def find_violations(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         problems = {
-            node.name: f"{node.unaccounted} frames disappeared in {node.name} without a reason"
+            ProblemKey(
+                "node", node.name
+            ): f"{node.unaccounted} frames disappeared in {node.name} without a reason"
             for node in snapshot.nodes.values()
             if node.unaccounted
         }
         if snapshot.lost_datagrams:
-            problems["wire"] = f"{snapshot.lost_datagrams} datagrams disappeared between the nodes"
+            problems[ProblemKey("wire")] = (
+                f"{snapshot.lost_datagrams} datagrams disappeared between the nodes"
+            )
         return self.violations_past_grace_period(snapshot.at, problems)

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from shoal.judge.verdict import Finding
 from shoal.node.model.service import RANK
-from shoal.scenario.invariants.invariant import SETTLE_S, Invariant, connected_fault_free_nodes
+from shoal.scenario.invariants.invariant import SETTLE_S, Invariant, ProblemKey, connected_fault_free_nodes
 from shoal.scenario.invariants.snapshot import SwarmSnapshot, TaskSnapshot
 
 
@@ -32,7 +32,7 @@ class SecretAccessInvariant(Invariant):
             for secret, readers in snapshot.secret_readers.items():
                 for node in {*readers} - {*snapshot.managers}:
                     if (secret, node) not in needed:
-                        problems[f"{secret} {node}"] = (
+                        problems[ProblemKey("reader", f"{secret} {node}")] = (
                             f"{node} can read secret {secret}, and has no task that needs it"
                         )
         tasks = {task.id: task for task in snapshot.tasks}
@@ -40,7 +40,9 @@ class SecretAccessInvariant(Invariant):
             for identity in holder.has_secrets_of:
                 task = tasks.get(identity)
                 if task is None or RANK[task.state] > RANK["running"]:
-                    problems[f"{identity} memory"] = f"{holder.name} still has secrets of task {identity}"
+                    problems[ProblemKey("memory", identity)] = (
+                        f"{holder.name} still has secrets of task {identity}"
+                    )
         return self.violations_past_grace_period(snapshot.at, problems)
 
 

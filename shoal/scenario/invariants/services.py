@@ -9,7 +9,7 @@ from shoal.judge.verdict import Finding
 from shoal.kvstore.store import Put
 from shoal.node.model.service import RANK
 from shoal.node.state import keys
-from shoal.scenario.invariants.invariant import SETTLE_S, Invariant, StoreTransactionRecord
+from shoal.scenario.invariants.invariant import SETTLE_S, Invariant, ProblemKey, StoreTransactionRecord
 from shoal.scenario.invariants.snapshot import SwarmSnapshot, TaskSnapshot
 
 
@@ -67,14 +67,14 @@ class ReplicaCountInvariant(Invariant):
         )
 
 
-def _replica_problems(snapshot: SwarmSnapshot) -> Mapping[str, str]:
-    problems = {} if snapshot.leader else {"leader": "no manager leads"}
+def _replica_problems(snapshot: SwarmSnapshot) -> Mapping[ProblemKey, str]:
+    problems = {} if snapshot.leader else {ProblemKey("no leader"): "no manager leads"}
     living: dict[str, list[TaskSnapshot]] = {}
     for task in snapshot.tasks:
         if RANK[task.desired] <= RANK["complete"] and RANK[task.state] <= RANK["running"]:
             living.setdefault(task.service, []).append(task)
             if not task.permitted:
-                problems[f"{task.service} {task.slot} node"] = (
+                problems[ProblemKey("node", f"{task.service} {task.slot}")] = (
                     f"a task of {task.service_name}.{task.slot} is on {task.node or 'a removed node'}, "
                     "which may not run it"
                 )
@@ -82,11 +82,13 @@ def _replica_problems(snapshot: SwarmSnapshot) -> Mapping[str, str]:
         tasks = living.get(service.id, [])
         slots = {task.slot for task in tasks}
         if service.replicas is not None and len(slots) != service.replicas:
-            problems[f"{service.id} {len(slots)}"] = (
+            problems[ProblemKey("replicas", f"{service.id} {len(slots)}")] = (
                 f"{service.name} has tasks in {len(slots)} slots, and wants {service.replicas}"
             )
         running = Counter(task.slot for task in tasks if task.state == "running")
         for slot, count in running.items():
             if count > 1:
-                problems[f"{service.id} {slot} twice"] = f"{count} tasks run in slot {slot} of {service.name}"
+                problems[ProblemKey("twice", f"{service.id} {slot}")] = (
+                    f"{count} tasks run in slot {slot} of {service.name}"
+                )
     return problems

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network
 
-from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant
+from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant, ProblemKey
 from shoal.scenario.invariants.snapshot import ForwardingTablesSnapshot, NodeSnapshot, SwarmSnapshot
 
 
@@ -41,23 +41,25 @@ class ForwardingTableInvariant(ConvergenceInvariant):
         self._agreed: dict[tuple[str, str], tuple[ForwardingTablesSnapshot, Subnet]] = {}
         """The (tables, subnet) pairs that matched last time. Unchanged objects are not compared again."""
 
-    def find_mismatches(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
+    def find_mismatches(
+        self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]
+    ) -> dict[ProblemKey, str]:
         self._refresh_subnets(snapshot)
         underlay = {name: node.underlay_address for name, node in snapshot.nodes.items()}
-        mismatches: dict[str, str] = {}
+        mismatches: dict[ProblemKey, str] = {}
         for node in nodes:
             segments = {tables.vni for tables in node.tables}
             for vni in self._vnis.get(node.name, ()):
                 if vni not in segments:
                     network = self._subnets[vni].network
-                    mismatches[f"{node.name} VNI {vni}"] = (
+                    mismatches[ProblemKey("missing segment", f"{node.name} VNI {vni}")] = (
                         f"{node.name} has endpoints in network {network}, but no segment for it"
                     )
             in_use = {_network_name(tables) for tables in node.tables if tables.local}
             for tables in node.tables:
                 if tables.vni in self._subnets:
                     if _network_name(tables) not in in_use:
-                        mismatches[f"{node.name} {tables.network}"] = (
+                        mismatches[ProblemKey("unused segment", f"{node.name} {tables.network}")] = (
                             f"{node.name} has a segment for network {tables.network}, but no endpoint in it"
                         )
                     mismatches.update(self._compare_with_store(node, tables, underlay))
@@ -73,14 +75,14 @@ class ForwardingTableInvariant(ConvergenceInvariant):
 
     def _compare_with_store(
         self, node: NodeSnapshot, tables: ForwardingTablesSnapshot, underlay: Mapping[str, str]
-    ) -> dict[str, str]:
+    ) -> dict[ProblemKey, str]:
         place, subnet = (node.name, tables.network), self._subnets[tables.vni]
         agreed = self._agreed.get(place)
         if agreed is not None and agreed[0] is tables and agreed[1] is subnet:
             return {}
         where = f"{node.name}, network {tables.network}"
         mismatches = {
-            f"{where} {row}": f"{where}: {text}"
+            ProblemKey(row.cause, f"{where} {row.place}"): f"{where}: {text}"
             for row, text in _table_entry_mismatches(node, tables, subnet, underlay)
         }
         if not mismatches:
@@ -119,10 +121,10 @@ def _overlay_subnets_by_vni(snapshot: SwarmSnapshot) -> dict[int, Subnet]:
 
 def _table_entry_mismatches(
     node: NodeSnapshot, tables: ForwardingTablesSnapshot, subnet: Subnet, underlay: Mapping[str, str]
-) -> Iterator[tuple[str, str]]:
+) -> Iterator[tuple[ProblemKey, str]]:
     """Compare a node's forwarding and ARP tables for an overlay subnet with that subnet's endpoints.
 
-    Yield (MAC or IP address, description) for each entry that is missing, wrong or stale.
+    Yield (key, description) for each entry that is missing, wrong or stale.
     """
     remote = dict(tables.remote)
     neighbors = dict(tables.neighbors)
@@ -132,22 +134,31 @@ def _table_entry_mismatches(
         for mac, address in macs.items():
             vtep = remote.pop(mac, None)
             if vtep is None:
-                yield mac, f"no forwarding entry for {mac} ({address} on {owner})"
+                yield ProblemKey("forwarding", mac), f"no forwarding entry for {mac} ({address} on {owner})"
             elif owner in underlay and vtep != underlay[owner]:
-                yield mac, f"frames for {mac} go to {vtep}, but it is on {owner} ({underlay[owner]})"
+                yield (
+                    ProblemKey("forwarding", mac),
+                    f"frames for {mac} go to {vtep}, but it is on {owner} ({underlay[owner]})",
+                )
             if (answer := neighbors.pop(address, None)) != mac:
                 yield (
-                    address,
+                    ProblemKey("ARP", address),
                     f"ARP for {address} on {owner} is answered with {answer or 'nothing'}, not {mac}",
                 )
     for mac, vtep in remote.items():
-        yield mac, f"frames for {mac} go to {vtep}, but no living node has an endpoint with this address"
+        yield (
+            ProblemKey("forwarding", mac),
+            f"frames for {mac} go to {vtep}, but no living node has an endpoint with this address",
+        )
     for address, mac in neighbors.items():
-        yield address, f"ARP for {address} is answered with {mac}, but no living node has such an endpoint"
+        yield (
+            ProblemKey("ARP", address),
+            f"ARP for {address} is answered with {mac}, but no living node has such an endpoint",
+        )
     own = subnet.macs.get(node.name, {})
     for mac, address in own.items():
         if mac not in tables.local:
-            yield mac, f"no port for the node's own endpoint {mac} ({address})"
+            yield ProblemKey("port", mac), f"no port for the node's own endpoint {mac} ({address})"
     for mac in tables.local:
         if mac not in own and not subnet.routed:
-            yield mac, f"a port for {mac}, which is not in the store"
+            yield ProblemKey("port", mac), f"a port for {mac}, which is not in the store"

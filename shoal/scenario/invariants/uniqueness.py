@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from shoal.judge.verdict import Finding
-from shoal.scenario.invariants.invariant import Invariant
+from shoal.scenario.invariants.invariant import Invariant, ProblemKey
 from shoal.scenario.invariants.snapshot import (
     EndpointSnapshot,
     NetworkSnapshot,
@@ -25,7 +25,7 @@ class UniqueAllocationInvariant(Invariant):
 
     def find_violations(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
         networks = {network.id: network for network in snapshot.networks}
-        problems: dict[str, str] = {}
+        problems: dict[ProblemKey, str] = {}
         owners: dict[tuple[str, str], EndpointSnapshot] = {}
         for endpoint in snapshot.endpoints:
             network = networks.get(endpoint.network)
@@ -34,19 +34,19 @@ class UniqueAllocationInvariant(Invariant):
             for value in filter(None, (*endpoint.addresses, endpoint.mac)):  # ipvlan endpoints have no MAC
                 other = owners.setdefault((_uniqueness_scope(network), value), endpoint)
                 if other is not endpoint:
-                    problems[f"{network.name} {value}"] = (
+                    problems[ProblemKey("shared address", f"{network.name} {value}")] = (
                         f"{value} in network {network.name} belongs to "
                         f"{_describe_owner(other)} and {_describe_owner(endpoint)}"
                     )
             for address in endpoint.addresses:
                 if address in network.reserved:
-                    problems[f"{network.name} {address} reserved"] = (
+                    problems[ProblemKey("reserved", f"{network.name} {address}")] = (
                         f"{_describe_owner(endpoint)} has {address}, "
                         f"which is reserved in network {network.name}"
                     )
                 holder = snapshot.addresses.get((endpoint.network, address))
                 if holder != endpoint.id:
-                    problems[f"{network.name} {address} {endpoint.id}"] = (
+                    problems[ProblemKey("wrong holder", f"{network.name} {address} {endpoint.id}")] = (
                         f"{_describe_owner(endpoint)} has {address} in network {network.name}, "
                         f"but in the store this address "
                         f"{'belongs to ' + holder[:12] if holder else 'is free'}"
@@ -61,18 +61,20 @@ def _uniqueness_scope(network: NetworkSnapshot) -> str:
     return f"LAN {network.lan}" if network.lan else network.id
 
 
-def _duplicate_vni_problems(networks: Iterable[NetworkSnapshot]) -> dict[str, str]:
+def _duplicate_vni_problems(networks: Iterable[NetworkSnapshot]) -> dict[ProblemKey, str]:
     owners: dict[int, NetworkSnapshot] = {}
     problems = {}
     for network in networks:
         for vni in network.vnis:
             other = owners.setdefault(vni, network)
             if other is not network:
-                problems[f"VNI {vni}"] = f"VNI {vni} belongs to networks {other.name} and {network.name}"
+                problems[ProblemKey("VNI", str(vni))] = (
+                    f"VNI {vni} belongs to networks {other.name} and {network.name}"
+                )
     return problems
 
 
-def _duplicate_port_problems(services: Iterable[ServiceSnapshot]) -> dict[str, str]:
+def _duplicate_port_problems(services: Iterable[ServiceSnapshot]) -> dict[ProblemKey, str]:
     """Find ingress ports that two services publish."""
     owners: dict[tuple[str, int], ServiceSnapshot] = {}
     problems = {}
@@ -82,7 +84,7 @@ def _duplicate_port_problems(services: Iterable[ServiceSnapshot]) -> dict[str, s
                 continue
             other = owners.setdefault((protocol, number), service)
             if other is not service:
-                problems[f"port {number}/{protocol}"] = (
+                problems[ProblemKey("port", f"{number}/{protocol}")] = (
                     f"port {number}/{protocol} belongs to services {other.name} and {service.name}"
                 )
     return problems

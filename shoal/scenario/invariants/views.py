@@ -9,6 +9,7 @@ from shoal.scenario.invariants.invariant import (
     SETTLE_S,
     ConvergenceInvariant,
     Invariant,
+    ProblemKey,
     connected_fault_free_nodes,
     nodes_without_faults,
 )
@@ -32,21 +33,25 @@ class MembershipInvariant(ConvergenceInvariant):
         problems = self.find_mismatches(snapshot, connected_fault_free_nodes(snapshot))
         if (leases := len(snapshot.leases)) > len(snapshot.members):
             # Each restart leaves a lease that expires by itself, so only the same leases are one problem.
-            problems[str(snapshot.leases)] = (
+            problems[ProblemKey("leases", str(snapshot.leases))] = (
                 f"the store has {leases} leases for {len(snapshot.members)} members"
             )
         return self.violations_past_grace_period(snapshot.at, problems)
 
-    def find_mismatches(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
+    def find_mismatches(
+        self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]
+    ) -> dict[ProblemKey, str]:
         members = set(snapshot.members)
         mismatches = {
-            f"not {node.name}": f"the store counts {node.name} as dead, but it is alive"
+            ProblemKey("counted as dead", node.name): f"the store counts {node.name} as dead, but it is alive"
             for node in nodes
             if node.name not in members
         }
         for name in snapshot.members:
             if name not in snapshot.nodes:
-                mismatches[name] = f"the store counts {name} as alive, but it is dead"
+                mismatches[ProblemKey("counted as alive", name)] = (
+                    f"the store counts {name} as alive, but it is dead"
+                )
         return mismatches
 
 
@@ -69,25 +74,34 @@ class ViewMatchesStoreInvariant(ConvergenceInvariant):
         nodes = nodes_without_faults(snapshot) if is_store_up else ()
         return self.violations_past_grace_period(snapshot.at, self.find_mismatches(snapshot, nodes))
 
-    def find_mismatches(self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]) -> dict[str, str]:
-        mismatches: dict[str, str] = {}
+    def find_mismatches(
+        self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]
+    ) -> dict[ProblemKey, str]:
+        mismatches: dict[ProblemKey, str] = {}
         view: Mapping[str, int] | None = None
         differences: list[tuple[str, str]] = []
         """Cached for ``view``, because many simulated nodes share one view."""
         for node in nodes:
             if not node.connected:
-                mismatches[f"{node.name} disconnected"] = f"{node.name} is not connected to the store"
+                mismatches[ProblemKey("disconnected", node.name)] = (
+                    f"{node.name} is not connected to the store"
+                )
                 continue
             if node.revision != snapshot.revision:
                 # The revision is part of the subject, so only a node that is stuck has a lasting problem.
-                mismatches[f"{node.name} {node.revision}"] = (
+                mismatches[ProblemKey("revision", f"{node.name} {node.revision}")] = (
                     f"{node.name} is at revision {node.revision}, and the store at {snapshot.revision}"
                 )
             if node.keys is None or snapshot.keys is None:
                 continue
             if node.keys is not view:
                 view, differences = node.keys, _keys_differing_from_store(snapshot.keys, node.keys)
-            mismatches.update({f"{node.name} {key}": f"{node.name} has {what}" for key, what in differences})
+            mismatches.update(
+                {
+                    ProblemKey("contents", f"{node.name} {key}"): f"{node.name} has {what}"
+                    for key, what in differences
+                }
+            )
         return mismatches
 
 
@@ -122,11 +136,11 @@ class EndpointsMatchStoreInvariant(Invariant):
     within_s = SETTLE_S
 
     def find_violations(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
-        slow: dict[str, float] = {}
+        slow: dict[ProblemKey, float] = {}
         recorded: dict[str, dict[str, EndpointSnapshot]] = {}
         for endpoint in snapshot.endpoints:
             recorded.setdefault(endpoint.node, {})[endpoint.id] = endpoint
-        problems: dict[str, str] = {}
+        problems: dict[ProblemKey, str] = {}
         for node in connected_fault_free_nodes(snapshot):
             records = recorded.get(node.name, {})
             in_use = {endpoint.id: endpoint for endpoint in node.endpoints}
@@ -134,18 +148,18 @@ class EndpointsMatchStoreInvariant(Invariant):
                 record = records.get(endpoint.id)
                 if record != endpoint:
                     known = _format_addresses(record) if record is not None else "no record"
-                    problems[f"in use {endpoint.id}"] = (
+                    problems[ProblemKey("in use", endpoint.id)] = (
                         f"{endpoint.name} on {node.name} uses {_format_addresses(endpoint)}, "
                         f"but the store has {known} for it"
                     )
             for endpoint in records.values():
                 if endpoint.id not in in_use:
-                    problems[f"recorded {endpoint.id}"] = (
+                    problems[ProblemKey("recorded", endpoint.id)] = (
                         f"the store has an endpoint of {endpoint.name} on {node.name} "
                         f"({_format_addresses(endpoint)}), but no running container uses it"
                     )
                     if node.keys is None:  # live
-                        slow[f"recorded {endpoint.id}"] = START_S
+                        slow[ProblemKey("recorded", endpoint.id)] = START_S
         return self.violations_past_grace_period(snapshot.at, problems, slow)
 
 

@@ -14,7 +14,8 @@ from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.observers.recovery import MAY_NOT_PING, SwarmConvergenceCheck
 from shoal.scenario.schema.model import ExpectStep
-from shoal.scenario.worlds.testbed import StepFailed, Testbed
+from shoal.scenario.worlds.failure_facts import FailureFacts
+from shoal.scenario.worlds.testbed import StepFailed, Testbed, command_failure
 
 RETRY_S = 0.1
 """The retry interval of an expectation with `within`."""
@@ -57,7 +58,10 @@ class ExpectStepChecker:
         if step.fetches:
             page = await self._docker.send_http_request(step.source, step.http_request)
             if page.code != 0:
-                raise StepFailed(f"{step.source} could not read {step.fetches}: {last_line(page.text)}")
+                raise StepFailed(
+                    f"{step.source} could not read {step.fetches}: {last_line(page.text)}",
+                    command_failure(page).during("fetch"),
+                )
         if step.throughput:
             await self._check_throughput(step)
         if step.service:
@@ -69,11 +73,17 @@ class ExpectStepChecker:
         ping = await self._docker.ping(step.source, step.to)
         if step.reachable:
             if ping.code != 0:
-                raise StepFailed(f"{step.source} pinged {step.to}: {last_line(ping.text)}")
+                raise StepFailed(
+                    f"{step.source} pinged {step.to}: {last_line(ping.text)}",
+                    command_failure(ping).during("ping"),
+                )
         elif MAY_NOT_PING.search(ping.text) or not await self._docker.was_command_executed(step.source, ping):
-            raise StepFailed(f"{step.source} could not ping {step.to}: {last_line(ping.text)}")
+            raise StepFailed(
+                f"{step.source} could not ping {step.to}: {last_line(ping.text)}",
+                command_failure(ping).during("ping"),
+            )
         elif ping.code == 0:
-            raise StepFailed(f"{step.source} pinged {step.to}: got an answer")
+            raise StepFailed(f"{step.source} pinged {step.to}: got an answer", FailureFacts("reachable"))
 
     async def _check_throughput(self, step: ExpectStep) -> None:
         why = ""
@@ -82,7 +92,10 @@ class ExpectStepChecker:
         except StepFailed as error:
             rate, why = 0.0, f" ({error})"
         if rate < step.throughput:
-            raise StepFailed(f"TCP carried {rate / 1e6:.3f} Mbit/s, not {step.throughput / 1e6:g}{why}")
+            raise StepFailed(
+                f"TCP carried {rate / 1e6:.3f} Mbit/s, not {step.throughput / 1e6:g}{why}",
+                FailureFacts("throughput" if rate else "no transfer"),
+            )
 
     async def _check_dns_resolution(self, step: ExpectStep) -> None:
         answered = await self._docker.resolve_dns_name(step.source, step.resolves)
@@ -90,10 +103,16 @@ class ExpectStepChecker:
         heard = set(_ADDRESS.findall(answered.text))
         if step.addresses is None:
             if answered.code != 0:
-                raise StepFailed(f"{step.source} cannot resolve {step.resolves}: {last_line(answered.text)}")
+                raise StepFailed(
+                    f"{step.source} cannot resolve {step.resolves}: {last_line(answered.text)}",
+                    command_failure(answered).during("resolve"),
+                )
             return
         if not heard and not await self._docker.was_command_executed(step.source, answered):
-            raise StepFailed(f"{step.source} could not ask for {step.resolves}: {last_line(answered.text)}")
+            raise StepFailed(
+                f"{step.source} could not ask for {step.resolves}: {last_line(answered.text)}",
+                command_failure(answered).during("resolve"),
+            )
         wanted: set[str] = set()
         for text in step.addresses:
             is_address = text[0].isdigit() or ":" in text
@@ -104,7 +123,10 @@ class ExpectStepChecker:
             heard = {address for address in heard if address_family_of(address) in families}
         if heard != wanted:
             actual, expected = (", ".join(sorted(addresses)) or "nothing" for addresses in (heard, wanted))
-            raise StepFailed(f"{step.source} resolves {step.resolves} to {actual}, not {expected}")
+            raise StepFailed(
+                f"{step.source} resolves {step.resolves} to {actual}, not {expected}",
+                FailureFacts("wrong addresses" if heard else "no addresses"),
+            )
 
     async def _check_service(self, step: ExpectStep) -> None:
         state = await self._swarm.read_service_state(step.service)
@@ -116,21 +138,21 @@ class ExpectStepChecker:
             and any(step.task_error in error for error in (state.errors or ("",)))
         )
         if not is_met:
-            raise StepFailed(f"{step.service}: {state}")
+            raise StepFailed(f"{step.service}: {state}", FailureFacts("state of the service"))
 
     def _check_convergence_and_drops(self, step: ExpectStep, snapshot: SwarmSnapshot) -> None:
         if step.converged and not step.service:
             if mismatch := self._convergence.describe_table_mismatch(snapshot, self._docker.living):
-                raise StepFailed(mismatch)
+                raise StepFailed(mismatch, FailureFacts("tables"))
             if mismatch := self._convergence.describe_dns_mismatch(snapshot):
-                raise StepFailed(mismatch)
+                raise StepFailed(mismatch, FailureFacts("names"))
         counts = count_drops(snapshot)
         for name in step.no_drops:
             if (count := counts.get(name, 0) - self.drops_before.get(name, 0)) > 0:
-                raise StepFailed(f"{count} frames were dropped as {name}")
+                raise StepFailed(f"{count} frames were dropped as {name}", FailureFacts(f"drops: {name}"))
         for name in step.drops:
             if counts.get(name, 0) <= self.drops_before.get(name, 0):
-                raise StepFailed(f"no frame was dropped as {name}")
+                raise StepFailed(f"no frame was dropped as {name}", FailureFacts(f"no drops: {name}"))
         if not step.no_drops:
             return
         for node in self._testbed.node_names():

@@ -47,8 +47,6 @@ class InvariantRunner:
         self.packets = PacketLog(now)
         self.exchanges = NodeRequestLog(now)
         self.broken: list[Finding] = []
-        self.every_s = INTERVAL_S
-        """The snapshot interval for a small swarm."""
         self.snapshots = 0
         """How many snapshots were checked."""
         self.has_events = True
@@ -74,14 +72,14 @@ class InvariantRunner:
         )
 
     async def check_snapshots_periodically(
-        self, testbed: Testbed, is_sparse: Callable[[], bool] = lambda: False
+        self, testbed: Testbed, is_sparse: Callable[[], bool] = lambda: False, every_s: float = INTERVAL_S
     ) -> None:
-        """Take and check a snapshot at every interval, until cancelled."""
+        """Take and check a snapshot at every interval, until cancelled. ``every_s`` is for a small swarm."""
         while True:
             # Rare snapshots could take several short problems for one that outlasts its grace period.
             has_problem = any(invariant.has_problems for invariant in self.invariants)
-            every_s = SPARSE_INTERVAL_S if is_sparse() and not has_problem else self.every_s
-            self._interval_s = every_s * max(1, len(testbed.node_names()) // NODES_PER_INTERVAL)
+            base_s = SPARSE_INTERVAL_S if is_sparse() and not has_problem else every_s
+            self._interval_s = base_s * max(1, len(testbed.node_names()) // NODES_PER_INTERVAL)
             await testbed.sleep_until(testbed.now() + self._interval_s)
             self.on_snapshot(await testbed.take_swarm_snapshot())
 

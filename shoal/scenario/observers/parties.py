@@ -7,14 +7,12 @@ becomes a reason why the run is undecided.
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from shoal.judge.verdict import Finding, Verdict
-from shoal.scenario.docker.commands import NO_RESULT
+from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
 from shoal.scenario.results.workload_result import WorkloadResult
 
 RECENT_S = 15.0
@@ -23,14 +21,6 @@ TROUBLES_MAX = 1000
 """The most stalls that are recorded. Further stalls only extend the last record."""
 SWARM = "end"
 """The subject of the finding that Shoal's swarm has not recovered."""
-NOT_FROM_SLOWNESS = re.compile(
-    r"no such image|manifest (for \S+ )?(not found|unknown)|pull access denied|repository does not exist"
-    r"|invalid (\w+ ){0,2}(name|reference|mount|address|subnet|port|spec)|name must be|is not a valid"
-    r"|executable file \S* ?not found|exit code 12[67]\b|unable to find (user|group)|plugin \S+ not found"
-    r"|pool overlaps|source path does not exist|exit code 13[49]\b|does not come up: it has ended \d+ times",
-    re.IGNORECASE,
-)
-"""Matches the errors of a step that a faster machine would give, too."""
 
 
 @dataclass(slots=True)
@@ -121,15 +111,9 @@ class FailureCauseClassifier:
             finding.subject == SWARM and self._is_bug_of_shoal(finding) for finding in verdict.findings
         )
         self._first_bug = min((self._first_bug, *bugs))
-        excuses = [
-            (
-                finding,
-                self._describe_infrastructure_cause(finding, is_history=is_history, is_certain=is_certain),
-            )
-            for finding in verdict.findings
-        ]
-        kept = Verdict(tuple(finding for finding, excuse in excuses if not excuse))
-        return kept + Verdict(undecided=(*(excuse for _, excuse in excuses if excuse), *verdict.undecided))
+        return discount_findings(
+            verdict, lambda finding: self._discount(finding, is_history=is_history, is_certain=is_certain)
+        )
 
     def attribute_workload_blame(self, result: WorkloadResult) -> WorkloadResult:
         """Return a workload's result, made undecided if a failure of Shoal or the machine may explain it."""
@@ -146,23 +130,25 @@ class FailureCauseClassifier:
             finding.kind == "crash" or (finding.kind, finding.subject) == ("recovery", SWARM)
         )
 
-    def _describe_infrastructure_cause(self, finding: Finding, *, is_history: bool, is_certain: bool) -> str:
-        if NO_RESULT in finding.sentence:
-            return finding.sentence
-        seen = f"this does not count: {finding.sentence}"
+    def _discount(self, finding: Finding, *, is_history: bool, is_certain: bool) -> DiscountedFinding | None:
+        """Return the finding as discounted if Shoal or the machine may have caused it; otherwise None."""
+        if finding.is_unknown:
+            return DiscountedFinding(finding, "", finding.sentence)
         # No delay excuses a crash or a broken invariant: their grace periods leave troubles out.
-        is_certain |= finding.kind in ("crash", "invariant")
-        is_certain |= finding.kind == "step" and bool(NOT_FROM_SLOWNESS.search(finding.sentence))
+        is_certain |= finding.is_certain or finding.kind in ("crash", "invariant")
         is_timeless = is_history and finding.kind != "recovery"
         for trouble in self.troubles:
             if not is_certain and trouble.may_explain_finding_at(finding.at, is_history=is_timeless):
-                return f"{trouble}: {trouble.remedy}. So {seen}"
+                return discount(finding, f"{trouble}: {trouble.remedy}")
         if finding.kind != "crash" and (reasons := self._of_testbed()):
-            return f"{next(iter(reasons))}. So {seen}"
+            return discount(finding, next(iter(reasons)))
         if self._is_bug_of_shoal(finding):
-            return f"the trouble is Shoal's, not your system's; please report it: {finding.sentence}"
+            cause = "the trouble is Shoal's, not your system's; please report it"
+            return DiscountedFinding(finding, cause, f"{cause}: {finding.sentence}")
         if self._has_not_recovered and finding.kind == "recovery":
-            return f"Shoal's swarm has not recovered, so {seen}"
-        if self._first_bug <= finding.at and finding.subject not in self._named:
-            return f"Shoal itself went wrong at {self._first_bug:z.1f} s, so {seen}"
-        return ""
+            cause = "Shoal's swarm has not recovered"
+        elif self._first_bug <= finding.at and finding.subject not in self._named:
+            cause = f"Shoal itself went wrong at {self._first_bug:z.1f} s"
+        else:
+            return None
+        return DiscountedFinding(finding, cause, f"{cause}, so this does not count: {finding.sentence}")

@@ -47,7 +47,7 @@ class StallDetector:
     ) -> None:
         self._testbed, self._docker, self._faults = testbed, docker, faults
         self._parties, self._say = parties, say
-        self.away_s = 0.0
+        self._away_s = 0.0
         """The time that a script has spent in its own code since the last tick."""
         self.expects_members = False
         """Whether each living host should stay a member of the swarm."""
@@ -68,9 +68,13 @@ class StallDetector:
                 if node not in self._pings:
                     ping = self._testbed.request(node, "GET", "/_ping")
                     self._pings[node] = tasks.start(ping, f"ping of {node}")
-            due, self.away_s = self._testbed.now() + self._tick_s, 0.0
+            due, self._away_s = self._testbed.now() + self._tick_s, 0.0
             await self._testbed.sleep_until(due)
-            self._check_for_stalls(self._testbed.now() - due - self.away_s)
+            self._check_for_stalls(self._testbed.now() - due - self._away_s)
+
+    def record_time_away(self, seconds: float) -> None:
+        """Record that a script has spent this time in its own code, so that it is not taken for a stall."""
+        self._away_s += seconds
 
     def check_machine_overload(self) -> None:
         """Record whether the machine is overloaded right now.

@@ -19,6 +19,7 @@ from shoal.scenario.results.result import WatchAnswer
 from shoal.scenario.schema.background import ScenarioWatch
 from shoal.scenario.schema.model import WaitStep
 from shoal.scenario.schema.roles import AnyStep, RoleNotResolved, roles_of, with_resolved_roles
+from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
 
 NOT_STARTED = (126, 127)
@@ -206,7 +207,10 @@ class WatchRecorder:
                 )
                 if len(holders) < (1 if step.count is None else step.count) <= len(holders) + late:
                     raise Undecided(f"{_describe_role_holders(holders)} it ({answers})")
-                raise StepFailed(f"{_describe_role_holders(holders)} it ({answers})")
+                raise StepFailed(
+                    f"{_describe_role_holders(holders)} it ({answers})",
+                    FailureFacts("wrong number of holders" if holders else "no holder"),
+                )
             await self._testbed.sleep_until(self._testbed.now() + RETRY_S)
 
 

@@ -8,6 +8,7 @@ from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.set_up import StartProject, run_setup_commands, set_up
 from shoal.scenario.observers.recovery import SwarmRecoveryCheck
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
 
 DEPLOYED_KEYS = (
@@ -33,6 +34,7 @@ class DeploymentResult:
 
     docker: DockerClient
     problem: str
+    facts: FailureFacts = NO_FACTS
 
 
 def deployment_only_scenario(scenario: Scenario) -> Scenario:
@@ -49,5 +51,5 @@ async def deploy(
         await SwarmRecoveryCheck(testbed, docker).wait_for_propagation()
         await run_setup_commands(scenario, docker)
     except StepFailed as error:
-        return DeploymentResult(docker, str(error))
+        return DeploymentResult(docker, str(error), error.facts)
     return DeploymentResult(docker, "")

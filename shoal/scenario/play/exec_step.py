@@ -10,7 +10,9 @@ from shoal.node.runtime.console import LOST
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import (
     COMMAND_S,
+    DEFAULT_TIMEOUT,
     NO_RESULT,
+    SIMULATOR_ABORT,
     TIMEOUT_S,
     describe_default_timeout,
     describe_simulator_abort,
@@ -23,7 +25,8 @@ from shoal.scenario.play.local_command import run_local_command
 from shoal.scenario.results.failed_tests import failed_tests
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
-from shoal.scenario.worlds.testbed import Outcome, StepFailed, Testbed
+from shoal.scenario.worlds.failure_facts import FailureFacts
+from shoal.scenario.worlds.testbed import Outcome, StepFailed, Testbed, command_failure
 
 QUOTED_MAX = 200
 KILLED_CODES = (-1, 128 + signal.SIGKILL)
@@ -51,7 +54,7 @@ async def run_exec_step(
             _check_exit_code_and_output(step, outcome)
             return output_tail(outcome.text)
         except StepFailed as error:
-            problem = str(error)
+            problem, facts = str(error), error.facts
         if testbed.now() + RETRY_S > deadline:
             break
         await testbed.sleep_until(testbed.now() + RETRY_S)
@@ -65,9 +68,10 @@ async def run_exec_step(
             cause = "a later step"
         if cause:
             problem = f"{cause} ended the command, {NO_RESULT}: run it in a container that stays up"
+            facts = FailureFacts("ended by a step", is_unknown=True)
     output = _output_tail_with_failed_tests(output)
     if not step.may_fail:
-        raise StepFailed(problem, output)
+        raise StepFailed(problem, facts, output)
     return output
 
 
@@ -91,23 +95,32 @@ def _check_exit_code_and_output(step: model.ExecStep, outcome: Outcome) -> None:
     last = last_line(output_tail(outcome.text))
     if outcome.code < 0 <= step.code:
         if outcome.is_late and step.timeout is not None:
-            raise StepFailed(f"it had not ended after its `timeout` of {step.timeout:g} s")
+            raise StepFailed(
+                f"it had not ended after its `timeout` of {step.timeout:g} s", command_failure(outcome)
+            )
         if outcome.is_late and not step.within:
-            raise StepFailed(describe_default_timeout("timeout"))
+            raise StepFailed(describe_default_timeout("timeout"), DEFAULT_TIMEOUT)
         if LOST in outcome.text:
-            raise StepFailed(f"it printed too much at once, {NO_RESULT}: let it print less")
-        raise StepFailed(f"it has no exit code: {last}")
+            raise StepFailed(
+                f"it printed too much at once, {NO_RESULT}: let it print less",
+                FailureFacts("lost output", is_unknown=True),
+            )
+        raise StepFailed(f"it has no exit code: {last}", command_failure(outcome))
     if outcome.code != step.code:
-        raise StepFailed(
-            describe_simulator_abort(outcome) or f"exit code {outcome.code}, not {step.code}: {last}"
-        )
+        if abort := describe_simulator_abort(outcome):
+            raise StepFailed(abort, SIMULATOR_ABORT)
+        facts = command_failure(outcome)
+        if tests := failed_tests(outcome.text):  # a test runner has one exit code for all failures
+            facts = facts.during(", ".join(sorted(tests)))
+        raise StepFailed(f"exit code {outcome.code}, not {step.code}: {last}", facts)
     if step.prints not in outcome.text:
-        raise StepFailed(f'it did not print "{step.prints}": {last}')
+        raise StepFailed(f'it did not print "{step.prints}": {last}', FailureFacts("missing output"))
     if step.prints_exactly is not None and _strip_newlines(outcome.text) != _strip_newlines(
         step.prints_exactly
     ):
         raise StepFailed(
-            f"it printed {_quote_output(outcome.text)}, not {_quote_output(step.prints_exactly)}"
+            f"it printed {_quote_output(outcome.text)}, not {_quote_output(step.prints_exactly)}",
+            FailureFacts("wrong output"),
         )
 
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from dataclasses import replace
 
 from shoal.judge.verdict import Finding, Line, ScenarioKind, Verdict
 from shoal.scenario.observers.invariant_runner import InvariantRunner
 from shoal.scenario.observers.parties import FailureCauseClassifier
 from shoal.scenario.results.result import FAILED, UNDECIDED, StepResult
 from shoal.scenario.schema.model import AnyStep
+from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 
 KEPT_MAX = 200_000
 """How many progress lines and steps are kept. With more steps, the run is undecided."""
@@ -65,11 +67,20 @@ class RunLog:
             self._emit(self._now(), f"{finding.subject or finding.kind}: failed")
         self._verdicts[step] = self._verdicts.get(step, Verdict()) + verdict
 
-    def fail_run(self, kind: ScenarioKind, subject: str, text: str, step: int | None = None) -> None:
+    def fail_run(
+        self, kind: ScenarioKind, subject: str, text: str, facts: FailureFacts, step: int | None = None
+    ) -> None:
         """Add a failure to the run's verdict, with the latest packets and node requests as context."""
         packets, exchanges = self._observer.packets.report_lines(), self._observer.exchanges.report_lines()
-        finding = Finding(kind, text, self._now(), subject=subject, packets=packets, exchanges=exchanges)
+        finding = replace(
+            facts.as_finding(kind, text, self._now(), subject), packets=packets, exchanges=exchanges
+        )
         self.add_verdict(Verdict((finding,)), step)
+
+    def failure_facts(self, number: int) -> FailureFacts:
+        """Return the facts about a step's failure, while that is part of the run's verdict."""
+        findings = self._verdicts.get(number, Verdict()).findings
+        return FailureFacts.of_finding(findings[0]) if findings else NO_FACTS
 
     def pop_step_failures(self, number: int) -> Verdict:
         """Remove a step's failures from the run's verdict, and return them."""

@@ -24,6 +24,7 @@ from shoal.scenario.schema.model import WRITE, Scenario, WaitStep
 from shoal.scenario.schema.planned import can_observe_successful_requests
 from shoal.scenario.validation.background import NO_WRITER
 from shoal.scenario.workload.traffic import BackgroundTrafficRunner
+from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed, Unsupported
 
 ROUNDING_S = 0.001
@@ -70,7 +71,9 @@ class WaitStepExecutor:
             async with asyncio.timeout(step.within):
                 await self._wait_for_write_since(since)
         except TimeoutError:
-            raise StepFailed(f"no write has been confirmed since {self._stuck_since:.1f} s") from None
+            raise StepFailed(
+                f"no write has been confirmed since {self._stuck_since:.1f} s", FailureFacts("no write")
+            ) from None
         self._stuck_since = None
 
     async def _wait_for_write_since(self, since: float) -> None:
@@ -92,7 +95,9 @@ class WaitStepExecutor:
             try:
                 history = read_history((line.at, line.who, line.what) for line in lines)
             except (ValueError, HistoryFull) as error:
-                raise StepFailed(f"the history cannot be read: {error}") from None
+                raise StepFailed(
+                    f"the history cannot be read: {error}", FailureFacts("unreadable history")
+                ) from None
             confirmed = (call for call in history if call.begin >= since and call.outcome is Outcome.OK)
             if any(not is_read(MODELS[rule.model], call) for call in confirmed):
                 return True

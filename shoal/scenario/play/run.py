@@ -24,20 +24,26 @@ from shoal.scenario.checks.table import run_checks
 from shoal.scenario.compose.outages import ContainerOutageRecorder
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.counter import SystemUnderTest
-from shoal.scenario.faults.record import Fault, FaultHistory
+from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.observers.expectations import count_drops
-from shoal.scenario.observers.invariant_runner import InvariantRunner
+from shoal.scenario.observers.invariant_runner import INTERVAL_S, InvariantRunner
 from shoal.scenario.observers.parties import SWARM, FailureCauseClassifier, InfrastructureSlowdown
-from shoal.scenario.observers.recovery import SwarmRecoveryCheck
+from shoal.scenario.observers.recovery import RecoveryTimes, SwarmRecoveryCheck
 from shoal.scenario.observers.service_history import ServiceHistory
 from shoal.scenario.observers.stalls import StallDetector
 from shoal.scenario.observers.watches import LONGER, WatchRecorder
-from shoal.scenario.play.background import BackgroundStepRunner, is_background_step
+from shoal.scenario.play.background import BackgroundStepRunner
 from shoal.scenario.play.log import Emit, RunLog, ignore_progress
 from shoal.scenario.play.progress import WaitStepExecutor
 from shoal.scenario.play.script_hooks import ScriptActivityTracker
 from shoal.scenario.play.step_executor import StepExecutor, StepSkipped
+from shoal.scenario.play.step_results import (
+    NOT_DONE,
+    build_step_result,
+    report_failed_undo,
+    report_step_result,
+)
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.output_excerpt import finding_with_recent_output, unusual_output_after_faults
 from shoal.scenario.results.result import Result, StepResult
@@ -50,10 +56,9 @@ from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.workload.traffic import BackgroundTrafficRunner
+from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
 from shoal.scenario.worlds.transcript import ContainerOutput
-
-NOT_DONE = "not done: "
 
 
 class Run:
@@ -109,7 +114,9 @@ class Run:
         self._lease_s: float | None = None
         """The lease of the swarm's hosts; None if the run does not wait for them to recover."""
 
-    async def start_observers_and_traffic(self, *, shares_cluster: bool = False) -> None:
+    async def start_observers_and_traffic(
+        self, *, shares_cluster: bool = False, snapshot_every_s: float = INTERVAL_S
+    ) -> None:
         """Start observing the swarm, and start the scenario's traffic and watches.
 
         Set ``shares_cluster`` if the run uses an existing cluster that stays in use afterwards, as in a lab.
@@ -129,7 +136,8 @@ class Run:
                 self._lease_s = first.lease_s
                 testbed.register_observer(self.invariants, closely=True)
             is_sparse = partial(_should_throttle_snapshots, self, self._services)
-            self.tasks.start(self.invariants.check_snapshots_periodically(testbed, is_sparse), "invariants")
+            checking = self.invariants.check_snapshots_periodically(testbed, is_sparse, snapshot_every_s)
+            self.tasks.start(checking, "invariants")
         if testbed.can_stall and not shares_cluster:  # others may pause the hosts of a shared cluster
             self.tasks.start(self.stalls.run(self.tasks), "stalls")
         self.scenario = replace(scenario, traffic=(), watch={}, judge=())
@@ -177,12 +185,10 @@ class Run:
             aimed, self._aims[number] = await self.watches.resolve_roles(step, within_s)
         except RoleNotResolved as error:
             self.log.record_step(
-                step, _build_step_result(number, step, began, self.testbed.now(), skipped=str(error))
+                step, build_step_result(number, step, began, self.testbed.now(), skipped=str(error))
             )
-            self.log.add_verdict(
-                Verdict(undecided=(f'"{describe_step(step)}" at {began:.1f} s was {NOT_DONE}{error}',)),
-                number,
-            )
+            reason = f'"{describe_step(step)}" at {began:.1f} s was {NOT_DONE}{error}'
+            self.log.add_verdict(Verdict(undecided=(reason,)), number)
             return None
         return aimed
 
@@ -194,6 +200,7 @@ class Run:
         """
         step, began = with_default_id(step, number), self.testbed.now()
         problem = said = skipped = ""
+        facts = NO_FACTS
         self._has_recovered = self._is_finished = False
         self._tests_containers |= isinstance(step, model.ExecStep) or bool(getattr(step, "source", ""))
         self.parties.tests_programs |= has_user_programs_under_test(
@@ -204,15 +211,15 @@ class Run:
         try:
             said = await self.executor.execute_step(number, step, self.seed)
         except StepFailed as error:
-            problem, said = str(error), error.output
+            problem, said, facts = str(error), error.output, error.facts
         except Undecided as error:
-            problem = str(error)
+            problem, facts = str(error), FailureFacts.of_error(error)
             self.parties.record_slowdown(
                 InfrastructureSlowdown(began, self.testbed.now(), "a watch did not answer in time", LONGER)
             )
         except StepSkipped as error:
             skipped = str(error)
-        done = _build_step_result(number, step, began, self.testbed.now(), skipped=skipped)
+        done = build_step_result(number, step, began, self.testbed.now(), skipped=skipped)
         done = replace(done, problem=problem, said=done.said or said, aimed=self._aims.pop(number, {}))
         self.log.record_step(step, done)
         if (
@@ -221,7 +228,7 @@ class Run:
             and not (problem or step.fails)
         ):
             self.on_membership_change()
-        _report_step_result(self.log, step, done, names_step=names_step)
+        report_step_result(self.log, step, done, facts, names_step=names_step)
         return done
 
     # -- the end ----------------------------------------------------------------------------------
@@ -240,8 +247,7 @@ class Run:
         lease_s = self._lease_s if len(self.docker.living) < len(self.testbed.node_names()) else 0.0
         times = await self.recovery.wait_for_recovery(lease_s + self.scenario.recovery)
         if times.everything is None:
-            late = f"Shoal's swarm has not recovered {self.scenario.recovery:g} s after the last fault"
-            self.log.fail_run("recovery", SWARM, f"{late}: {times.reason}")
+            _report_swarm_not_recovered(self.log, times, self.scenario.recovery)
         return times.everything is not None
 
     async def end_faults_and_check(self) -> None:
@@ -318,11 +324,12 @@ class Run:
         )
 
     def _on_invariant_violated(self, broken: Finding) -> None:
-        self.log.fail_run("invariant", broken.subject, f"{broken.subject} is broken: {broken.sentence}")
+        text = f"{broken.subject} is broken: {broken.sentence}"
+        self.log.fail_run("invariant", broken.subject, text, FailureFacts.of_finding(broken))
         self.is_broken.set()
 
     def _on_task_crashed(self, name: str, error: BaseException) -> None:
-        self.log.fail_run("crash", name, f"{name} ended with {error!r}")
+        self.log.fail_run("crash", name, f"{name} ended with {error!r}", FailureFacts.of_error(error))
         self.crash = error
         self.is_broken.set()
 
@@ -340,15 +347,11 @@ async def execute_steps_simultaneously(run: Run, steps: Mapping[int, model.AnySt
         return await asyncio.gather(*(run.execute_step(number, step) for number, step in steps.items()))
 
 
-def _report_step_result(log: RunLog, step: model.AnyStep, done: StepResult, *, names_step: bool) -> None:
-    """Fail the run if a step has failed. Otherwise log its success or its warnings as a progress line."""
-    if done.problem:
-        text = f"{done.what}: {done.problem}" if names_step else done.problem
-        log.fail_run("step", done.what, text, None if is_background_step(step) else done.number)
-    elif isinstance(step, model.ExpectStep | model.WaitStep) and not done.is_skipped:
-        log.log_progress(f"{done.what}: ok")
-    elif done.said and not isinstance(step, model.ExecStep):
-        log.log_progress(done.said)  # what the fault does not reach, or why a drawn step was not done
+def _report_swarm_not_recovered(log: RunLog, times: RecoveryTimes, limit_s: float) -> None:
+    """Fail the run. The cause is the first of tables, names and containers that has not recovered."""
+    cause = "tables" if times.tables is None else "names" if times.names is None else "containers"
+    late = f"Shoal's swarm has not recovered {limit_s:g} s after the last fault"
+    log.fail_run("recovery", SWARM, f"{late}: {times.reason}", FailureFacts(cause))
 
 
 def _add_context_to_findings(
@@ -358,9 +361,8 @@ def _add_context_to_findings(
     printed = [*output.lines, *run.log.outputs]
     findings = [automatic.add_context_to_replica_mismatch(finding, output) for finding in verdict.findings]
     findings = [append_disk_fault_remarks(finding, run.faults.faults.values()) for finding in findings]
-    return Verdict(
-        tuple(finding_with_recent_output(finding, printed) for finding in findings), verdict.undecided
-    )
+    findings = [finding_with_recent_output(finding, printed) for finding in findings]
+    return Verdict(tuple(findings), verdict.undecided, discounted=verdict.discounted)
 
 
 def _should_throttle_snapshots(run: Run, services: ServiceHistory) -> bool:
@@ -383,7 +385,7 @@ def _new_invariant_runner(
 
 def _create_step_executor(run: Run) -> StepExecutor:
     progress = WaitStepExecutor(run.testbed, run.traffic, run.watches, lambda: run.scenario)
-    not_returned = partial(_report_failed_undo, run.log)
+    not_returned = partial(report_failed_undo, run.log)
     return StepExecutor(run.testbed, run.docker, progress, run.faults, run.tasks, not_returned)
 
 
@@ -398,26 +400,4 @@ def _new_crash_and_recovery_checks(run: Run) -> CrashAndRecoveryChecker:
         say=run.log.log_progress,
         scenario=lambda: run.scenario,
         steps=run.log.steps_for_verdict,
-    )
-
-
-def _report_failed_undo(log: RunLog, fault: Fault, text: str) -> None:
-    if getattr(fault.step, "optional", False):
-        log.log_progress(f"{NOT_DONE}{text}")
-    else:
-        log.fail_run("step", describe_step(fault.step), f"{describe_step(fault.step)}: {text}", fault.number)
-
-
-def _build_step_result(
-    number: int, step: model.AnyStep, began: float, ended: float, *, skipped: str
-) -> StepResult:
-    return StepResult(
-        number=number,
-        kind=str(type(step).__struct_config__.tag),
-        what=describe_step(step),
-        began=began,
-        ended=ended,
-        said=skipped and f"{NOT_DONE}{skipped}",
-        subject=step.target_name if isinstance(step, model.LifecycleStep) else "",
-        is_skipped=bool(skipped),
     )

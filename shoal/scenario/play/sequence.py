@@ -16,6 +16,7 @@ from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.roles import roles_of
 from shoal.scenario.schema.targets import with_one_target_per_step
 from shoal.scenario.schema.values import Seconds
+from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
 
 
@@ -27,7 +28,7 @@ async def set_up_and_execute_steps(scenario: model.Scenario, testbed: Testbed) -
     run = Run(model.Scenario(title="", timeline=scenario.timeline), testbed)
     await _play_and_clean_up(run)
     if failure := run.log.first_failure():
-        raise StepFailed(failure.sentence)
+        raise StepFailed(failure.sentence, FailureFacts.of_finding(failure))
 
 
 async def execute_steps_and_judge(scenario: model.Scenario, testbed: Testbed) -> Verdict:
@@ -73,6 +74,7 @@ async def _execute_in_order(run: Run, scenario: model.Scenario) -> bool:
                 "step",
                 describe_step(step),
                 f"{describe_step(step)}: there is no watch here to look up a role",
+                FailureFacts("no watch"),
             )
             return False
         if is_background_step(step):

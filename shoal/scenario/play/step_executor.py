@@ -19,13 +19,15 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.step import FaultStep
-from shoal.scenario.schema.swarm_steps import SwarmStep
+from shoal.scenario.schema.swarm_steps import RemoveNodeStep, SwarmStep
+from shoal.scenario.worlds.failure_facts import INVALID_NETWORK, INVALID_REQUEST, FailureFacts
 from shoal.scenario.worlds.testbed import (
     Outcome,
     StepFailed,
     Testbed,
     Unsupported,
     describe_error_and_record_timeout,
+    request_failure,
 )
 
 RETURN_S = 0.001
@@ -46,18 +48,21 @@ class StepExecutor:
         progress: WaitStepExecutor,
         record: FaultHistory,
         tasks: TaskScope,
-        not_returned: Callable[[Fault, str], None],
+        not_returned: Callable[[Fault, str, FailureFacts], None],
     ) -> None:
         self._testbed, self._docker, self._progress = testbed, docker, progress
         self._swarm = SwarmClient(testbed, docker.living)
         self.record = record
-        self.allows_local = False
-        """Whether the user's command line lets steps run commands on her own machine."""
+        self._allows_local = False
         self.counter = FaultEffectCounter(testbed, docker, self.record)
         self.expectations = ExpectStepChecker(testbed, docker)
         self.lifecycle = LifecycleStepExecutor(
             testbed, docker, self.record, self.counter, tasks, not_returned
         )
+
+    def allow_local_commands(self) -> None:
+        """Let steps run commands on the user's own machine. Only the user's command line may ask for it."""
+        self._allows_local = True
 
     async def execute_step(self, number: int, step: model.AnyStep, seed: int = 0) -> str:
         """Execute a scenario step, and return its command's output or the warnings about its fault, if any.
@@ -76,14 +81,14 @@ class StepExecutor:
                 return await self._damage_file(number, step, f"{seed}/{step.id}")
             case model.ExpectStep():
                 await self.expectations.check(step)
-            case model.ExecStep(local=True) if not self.allows_local:
+            case model.ExecStep(local=True) if not self._allows_local:
                 raise Unsupported("only `play --allow-local` runs a command on your own machine")
             case model.ExecStep():
                 return await run_exec_step(step, self._testbed, self._docker, self.record)
             case SwarmStep():
-                _check_response(await self._swarm.execute_step(step), step.fails)
+                _check_response(await self._swarm.execute_step(step), step)
             case _:
-                _check_response(await self._send_docker_request(step), getattr(step, "fails", ""))
+                _check_response(await self._send_docker_request(step), step)
         return ""
 
     async def _execute_or_skip(
@@ -118,7 +123,9 @@ class StepExecutor:
                 self.record.discard_unaccepted_fault(fault)
             if isinstance(error, Unsupported):
                 raise
-            raise StepFailed(describe_error_and_record_timeout(error, self._testbed)) from None
+            raise StepFailed(
+                describe_error_and_record_timeout(error, self._testbed), FailureFacts.of_error(error)
+            ) from None
         finally:
             fault.expires = self._testbed.now() + step.lasts
         return warnings
@@ -176,7 +183,9 @@ class StepExecutor:
             for fault in sorted(away, key=_fault_undo_sort_key):
                 await self.record.undo_kill_or_pause(fault, "heal")
         except NodeError as error:
-            raise StepFailed(describe_error_and_record_timeout(error, self._testbed)) from None
+            raise StepFailed(
+                describe_error_and_record_timeout(error, self._testbed), FailureFacts.of_error(error)
+            ) from None
 
     # -- what users do ----------------------------------------------------------------------------
 
@@ -215,14 +224,24 @@ def _fault_undo_sort_key(fault: Fault) -> tuple[bool, bool]:
     return not getattr(fault.step, "node", ""), isinstance(fault.step, model.CommandStep)
 
 
-def _check_response(outcome: Outcome, expected_error: str) -> None:
-    """Raise StepFailed unless a request succeeded or, with ``expected_error``, failed with that error."""
+def _certain_statuses(step: model.AnyStep) -> tuple[int, ...]:
+    """Return the error statuses of a step's request that a faster machine would give, too."""
+    if isinstance(step, model.RemoveNetworkStep | RemoveNodeStep):  # it may be free a moment later
+        return ()
+    return INVALID_NETWORK if isinstance(step, model.CreateNetworkStep) else INVALID_REQUEST
+
+
+def _check_response(outcome: Outcome, step: model.AnyStep) -> None:
+    """Raise StepFailed unless a step's request succeeded or, with `fails`, failed with that error."""
+    expected_error = getattr(step, "fails", "")
     if is_success_or_unchanged(outcome):
         if expected_error:
-            raise StepFailed(f'it succeeded, but it was to fail with "{expected_error}"')
+            raise StepFailed(
+                f'it succeeded, but it was to fail with "{expected_error}"', FailureFacts("succeeded")
+            )
         return
-    error = error_message(outcome)
+    error, facts = error_message(outcome), request_failure(outcome, _certain_statuses(step))
     if not expected_error:
-        raise StepFailed(error)
+        raise StepFailed(error, facts)
     if expected_error not in error:
-        raise StepFailed(f'it was to fail with "{expected_error}", but the error is: {error}')
+        raise StepFailed(f'it was to fail with "{expected_error}", but the error is: {error}', facts)

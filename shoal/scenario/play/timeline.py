@@ -61,9 +61,8 @@ class TimelinePlayer:
         self._deployment = deployment
         self._scenario, self._testbed, self._late = scenario, testbed, late
         self._run = run = Run(scenario, testbed, seed, emit, deployment.docker if deployment else None)
-        self.parties, self.executor = run.parties, run.executor
-        self.on_interrupt: Callable[[Result], None] | None = None
-        """Gets the result so far if the run is cancelled."""
+        self.parties = run.parties
+        self._on_interrupt: Callable[[Result], None] | None = None
         self._meter = SwarmRecoveryTimer(scenario, testbed, run.faults, run.recovery, run.tasks)
         self._until = scenario.until if isinstance(scenario, ScenarioWithChangedFaults) else {}
         self._delays = ScheduleDelayTracker()
@@ -75,6 +74,14 @@ class TimelinePlayer:
         self._stood_s = 0.0
         """For how long the timeline has stood still on purpose. `until` moves by this time."""
 
+    def allow_local_commands(self) -> None:
+        """Let steps run commands on the user's own machine."""
+        self._run.executor.allow_local_commands()
+
+    def call_on_interrupt(self, callback: Callable[[Result], None]) -> None:
+        """Pass the result so far to ``callback`` if the run is cancelled."""
+        self._on_interrupt = callback
+
     async def play(self, until: float = math.inf, project: StartProject | None = None) -> Result:
         """Play the scenario to its end, or to time ``until``."""
         run, is_whole = self._run, False
@@ -83,14 +90,14 @@ class TimelinePlayer:
             self._testbed.start_scenario_clock()
             if deployment.problem:
                 run.stalls.check_machine_overload()
-                run.log.fail_run("step", SET_UP, deployment.problem)
+                run.log.fail_run("step", SET_UP, deployment.problem, deployment.facts)
             else:
                 is_whole = await self._play_until(until)
         except asyncio.CancelledError:
-            if self.on_interrupt is not None:
+            if self._on_interrupt is not None:
                 await run.tasks.close()
                 run.log.add_verdict(INTERRUPTED)
-                self.on_interrupt(self._add_notes_to_result(await run.check_and_build_result(is_cut=True)))
+                self._on_interrupt(self._add_notes_to_result(await run.check_and_build_result(is_cut=True)))
             raise
         finally:
             await run.tasks.close()

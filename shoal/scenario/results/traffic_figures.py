@@ -23,6 +23,10 @@ class Sample(msgspec.Struct, frozen=True, kw_only=True):
     said: str = ""
     status: int = 0
     """The HTTP status, if it was an error or not the expected one."""
+    cause: str = ""
+    """Why it failed, such as "timeout", "HTTP 503" or "exit code 1"."""
+    is_unknown: bool = False
+    """Whether Shoal could not send it from its container, so that its failure proves nothing."""
 
     @property
     def ended(self) -> float:

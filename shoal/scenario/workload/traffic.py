@@ -17,7 +17,8 @@ from shoal.scenario.results.result import Sample
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload.clients import WorkloadRunner
 from shoal.scenario.workload.settling import Unsettled
-from shoal.scenario.worlds.testbed import Outcome, Testbed
+from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
+from shoal.scenario.worlds.testbed import Outcome, Testbed, command_failure
 
 OPEN_MAX = 64
 """The limit on outstanding requests for each traffic entry. Beyond it, requests are skipped."""
@@ -31,6 +32,11 @@ def http_status(said: str) -> int:
     """Return the HTTP status in the error message of a fetch; 0 if it has none."""
     found = re.search(r"server returned (?:error: )?HTTP/\S+ (\d{3})", said)
     return int(found[1]) if found else 0
+
+
+def sample_failure(sample: Sample) -> FailureFacts:
+    """Return the facts about a request of the background traffic that has failed."""
+    return FailureFacts(sample.cause, is_unknown=sample.is_unknown)
 
 
 def describe_unsent_requests(name: str, count: int) -> str:
@@ -85,7 +91,7 @@ class BackgroundTrafficRunner:
         docker: DockerClient,
         faults: FaultHistory,
         tasks: TaskScope,
-        lost: Callable[[str, str], None],
+        lost: Callable[[str, str, FailureFacts], None],
     ) -> None:
         self.samples: list[Sample] = []
         self.workloads: list[WorkloadRunner] = []
@@ -189,8 +195,17 @@ class BackgroundTrafficRunner:
         outcome = await self._execute_request(spec)
         good = outcome.code == 0
         said = "" if good else last_line(outcome.text)[:SAID_MAX]
-        took_s, status = round(self._testbed.now() - at, 9), http_status(said)
-        return Sample(traffic=number, at=at, took_s=took_s, ok=good, said=said, status=status)
+        took_s, facts = round(self._testbed.now() - at, 9), NO_FACTS if good else command_failure(outcome)
+        return Sample(
+            traffic=number,
+            at=at,
+            took_s=took_s,
+            ok=good,
+            said=said,
+            status=outcome.status,
+            cause=facts.cause,
+            is_unknown=facts.is_unknown,
+        )
 
     async def _send_and_record(self, number: int, spec: ScenarioTraffic) -> None:
         sample = await self.send_unrecorded_request(number, spec)
@@ -205,7 +220,7 @@ class BackgroundTrafficRunner:
             if isinstance(spec.may_lose, int) and lost == spec.may_lose + 1:
                 how = "failed" if number in self._with_status else "got no answer"
                 what = f"{lost} requests {how}, and only {lost - 1} may" if lost > 1 else f"a request {how}"
-                self._report(spec.name, f"{spec.name}: {what}: {sample.said}")
+                self._report(spec.name, f"{spec.name}: {what}: {sample.said}", sample_failure(sample))
 
     async def _execute_request(self, spec: ScenarioTraffic) -> Outcome:
         match spec.kind:

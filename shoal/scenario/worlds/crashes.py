@@ -27,8 +27,9 @@ class NodeCrashCollector:
             task = str(fields.get("task", "a task"))
             frames = FRAME.findall(str(fields.get("where", "")))
             where = "".join(f" ({file}, line {line})" for file, line in frames[-1:])
+            cause = ":".join(frames[-1]) if frames else ""
             message = f"a bug of Shoal in {node}: {task} ended with {fields.get('error') or 'an error'}"
-            self._record_crash_finding(Finding("crash", message + where, at, subject=task))
+            self._record_crash_finding(Finding("crash", message + where, at, subject=task, cause=cause))
         elif event == "keeper.crashed":
             message = f"the keeper of {node} has crashed, and all its containers with it: see {fields['log']}"
             self._record_crash_finding(Finding("crash", message, at, subject="keeper"))

@@ -6,7 +6,7 @@ message names the world that can.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -23,6 +23,7 @@ from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.schema.model import DiskStep
 from shoal.scenario.worlds.channel import ExecStreams
 from shoal.scenario.worlds.exchanges import NodeRequestRecord
+from shoal.scenario.worlds.failure_facts import CERTAIN_EXIT_CODES, INVALID_REQUEST, NO_FACTS, FailureFacts
 from shoal.scenario.worlds.transcript import ContainerOutput
 
 
@@ -33,9 +34,9 @@ class Unsupported(Exception):
 class StepFailed(Exception):
     """A step or the set-up failed, or had an unexpected result. ``output`` is what its command printed."""
 
-    def __init__(self, text: str, output: str = "") -> None:
+    def __init__(self, text: str, facts: FailureFacts = NO_FACTS, output: str = "") -> None:
         super().__init__(text)
-        self.output = output
+        self.facts, self.output = facts, output
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,11 +52,32 @@ class Outcome:
     """The caller stopped waiting for it."""
     apart: tuple[str, str] | None = field(default=None, compare=False)
     """The stdout and the stderr of a command. ``text`` has the lines of both."""
+    status: int = field(default=0, compare=False)
+    """The wrong HTTP status that a fetch has got; otherwise 0."""
+    facts: FailureFacts | None = field(default=None, compare=False)
+    """The facts about a failure, if ``code`` does not tell them."""
 
     @property
     def streams(self) -> tuple[str, str]:
         """The command's output as the pair (stdout, stderr)."""
         return self.apart or (self.text, "")
+
+
+def command_failure(outcome: Outcome) -> FailureFacts:
+    """Return the facts about a command that has failed."""
+    if outcome.facts:
+        return outcome.facts
+    if outcome.status:
+        return FailureFacts(f"HTTP {outcome.status}")
+    if outcome.code < 0:
+        return FailureFacts("timeout" if outcome.is_late else "no exit code")
+    return FailureFacts(f"exit code {outcome.code}", is_certain=outcome.code in CERTAIN_EXIT_CODES)
+
+
+def request_failure(outcome: Outcome, certain: Collection[int] = INVALID_REQUEST) -> FailureFacts:
+    """Return the facts about a failed Engine API request. No delay explains the statuses in ``certain``."""
+    cause = "no response" if outcome.code < 0 else f"HTTP {outcome.code}"
+    return outcome.facts or FailureFacts(cause, is_certain=outcome.code in certain)
 
 
 @dataclass(frozen=True, slots=True)

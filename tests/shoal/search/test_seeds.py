@@ -44,17 +44,17 @@ def searched(findings, **options):
     return search
 
 
-def crash(name, text):
-    return Finding("exit", f"{name} has crashed{text}", 1.0, subject=name)
+def crash(name, text, cause=""):
+    return Finding("exit", f"{name} has crashed{text}", 1.0, subject=name, cause=cause)
 
 
 def test_equal_failures_share_a_group():
     findings = [
         None,
-        crash("n1", ": bad index 17. It followed a kill"),
+        crash("n1", ": bad index 17. It followed a kill", "bad index"),
         Finding("traffic", "1 of 9 writes was lost", 2.0, judged_as="lost write"),
-        crash("n2", " 3 times: bad index 1,204. It followed a pause"),
-        crash("n1", ": no snapshot. It followed a kill"),
+        crash("n2", " 3 times: bad index 1,204. It followed a pause", "bad index"),
+        crash("n1", ": no snapshot. It followed a kill", "no snapshot"),
         Finding("traffic", "2 of 7 writes were lost", 3.0, judged_as="lost write"),
         Finding("traffic", "n1 read 3", 3.0, judged_as="stale value"),
     ]
@@ -66,7 +66,7 @@ def test_equal_failures_share_a_group():
 def test_a_search_says_which_limit_has_ended_it():
     (line,) = searched([None] * 100, budget_s=3).summary_lines(str)
     assert line == "3 seeds passed, 0 failed; 97 were not played; the budget is spent (3,600 an hour)."
-    search = searched([crash("n1", "x" * length) for length in range(100)], keeps_going=True)
+    search = searched([crash("n1", "", "x" * length) for length in range(100)], keeps_going=True)
     assert search.run_count == GROUPS_MAX
     assert "different failures" in next(search.summary_lines(str))
 

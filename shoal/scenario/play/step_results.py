@@ -1,0 +1,51 @@
+"""Builds the results of steps, and reports them to the log of a run."""
+
+from __future__ import annotations
+
+from shoal.scenario.faults.record import Fault
+from shoal.scenario.play.background import is_background_step
+from shoal.scenario.play.log import RunLog
+from shoal.scenario.results.result import StepResult
+from shoal.scenario.schema import model
+from shoal.scenario.schema.descriptions import describe_step
+from shoal.scenario.worlds.failure_facts import FailureFacts
+
+NOT_DONE = "not done: "
+
+
+def report_step_result(
+    log: RunLog, step: model.AnyStep, done: StepResult, facts: FailureFacts, *, names_step: bool
+) -> None:
+    """Fail the run if a step has failed. Otherwise log its success or its warnings as a progress line."""
+    if done.problem:
+        text = f"{done.what}: {done.problem}" if names_step else done.problem
+        log.fail_run("step", done.what, text, facts, None if is_background_step(step) else done.number)
+    elif isinstance(step, model.ExpectStep | model.WaitStep) and not done.is_skipped:
+        log.log_progress(f"{done.what}: ok")
+    elif done.said and not isinstance(step, model.ExecStep):
+        log.log_progress(done.said)  # what the fault does not reach, or why a drawn step was not done
+
+
+def report_failed_undo(log: RunLog, fault: Fault, text: str, facts: FailureFacts) -> None:
+    """Fail the run because a fault could not be undone. For an optional step, only log it."""
+    if getattr(fault.step, "optional", False):
+        log.log_progress(f"{NOT_DONE}{text}")
+    else:
+        what = describe_step(fault.step)
+        log.fail_run("step", what, f"{what}: {text}", facts.during("undo"), fault.number)
+
+
+def build_step_result(
+    number: int, step: model.AnyStep, began: float, ended: float, *, skipped: str
+) -> StepResult:
+    """Return a step's result without a problem. ``skipped`` says why the step was not done, or is ""."""
+    return StepResult(
+        number=number,
+        kind=str(type(step).__struct_config__.tag),
+        what=describe_step(step),
+        began=began,
+        ended=ended,
+        said=skipped and f"{NOT_DONE}{skipped}",
+        subject=step.target_name if isinstance(step, model.LifecycleStep) else "",
+        is_skipped=bool(skipped),
+    )
