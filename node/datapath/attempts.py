@@ -44,13 +44,13 @@ class AttemptDetector:
     ) -> None:
         self._on_opened, self._on_sought = on_opened, on_sought
         self._handled: dict[Hashable, None] = {}
-        """The IPv4 UDP flows whose frames need not be parsed again."""
+        """The UDP and ICMP flows of IPv4 whose frames need not be parsed again."""
         self._incoming_flows: dict[Hashable, None] = {}
         self._callers: dict[Hashable, None] = {}
         """Each port's name, with each address that has called it."""
 
     def forget_handled_flows(self) -> None:
-        """Look at running UDP flows again, because their addresses may have new holders."""
+        """Look at running flows again, because their addresses may have new holders."""
         self._handled.clear()
 
     def observe(self, port: Port, frame: bytes, is_outgoing: bool) -> None:
@@ -61,8 +61,10 @@ class AttemptDetector:
             if frame[23] == _TCP:
                 if len(frame) < 48 or frame[47] & _SYN_ACK != _SYN:
                     return
-            elif frame[23] == _UDP:
-                if (flow := (port.name, frame[26:38])) in self._handled:
+            else:
+                # The addresses are followed by the ports of UDP, or by the type of ICMP.
+                flow = port.name, frame[26:38] if frame[23] == _UDP else frame[26:35]
+                if flow in self._handled or is_probe(frame):
                     return
                 _remember(self._handled, flow)
         elif frame[12:14] == ethernet.ARP:
@@ -86,8 +88,7 @@ class AttemptDetector:
             self._observe_discovery(port, frame, discovery.sender_and_target(frame), is_request, is_outgoing)
             return
         else:
-            is_echo = head.protocol == _ICMP and inner[:1] == _ECHO_REQUESTS[len(head.source)]
-            opens = is_echo and not is_probe(frame)
+            opens = head.protocol == _ICMP and inner[:1] == _ECHO_REQUESTS[len(head.source)]
         if opens and is_outgoing:
             self._on_opened(port, frame, head)
         elif opens:
