@@ -62,10 +62,12 @@ def subscribe_to_container_output(
 def container_name_event(container: ContainerRecord) -> Named:
     """Return the event that announces a container's name, service and Compose project."""
     labels = container.spec.labels
+    variables = dict(entry.split("=", 1) for entry in container.spec.environment if "=" in entry)
     return Named(
         container.id,
         container.name,
         service=labels.get("com.docker.swarm.service.name", ""),
         service_id=labels.get("com.docker.swarm.service.id", ""),
         project=labels.get("com.docker.compose.project", ""),
+        assertion_file=variables.get("ANTITHESIS_SDK_LOCAL_OUTPUT", ""),
     )

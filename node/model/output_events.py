@@ -21,6 +21,8 @@ class Named(msgspec.Struct, frozen=True, tag=True, array_like=True):
     service_id: str = ""
     project: str = ""
     """Its Compose project."""
+    assertion_file: str = ""
+    """Where its environment tells the Antithesis SDK to write."""
 
 
 class Started(msgspec.Struct, frozen=True, tag=True, array_like=True):

@@ -108,7 +108,7 @@ def debug_in_guest_kernel(
     """
     from shoal.guest.machine import GuestExitedEarly
     from shoal.guest.messages import Command, Data, Played, Said, Stopped
-    from shoal.guest.missing import verdict_allowing_for_missing_features
+    from shoal.guest.missing import result_allowing_for_missing_features
 
     file, seen, doubt, has_stopped = None, [], "", False
     try:
@@ -119,7 +119,7 @@ def debug_in_guest_kernel(
                     if at is not None:
                         seen.append((at, what))
                 case Played() as played:
-                    verdict = verdict_allowing_for_missing_features(played)
+                    verdict = result_allowing_for_missing_features(played).verdict
                     click.echo(f"The run is over: {verdict.word.upper()}")
                 case Data(packets) if file is not None and packets:
                     _write_capture(file, packets)

@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
-from msgspec.structs import replace
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.results import Report, ResultWriter
@@ -24,6 +23,7 @@ from shoal.cluster.testbed.play import play
 from shoal.report.seeds import VerdictTally
 from shoal.report.summary import format_timed_event
 from shoal.scenario.faults.chaos import depends_on_seed, generate_scenario_for_seed
+from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import INTERRUPTED, Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Testbed
@@ -68,11 +68,13 @@ class LiveScenarioRunner:
 
     def report(self, *, is_interrupted: bool) -> Report:
         """Return the report of the worst run so far."""
-        result = Result(title=self.scenario.title, world="live", seed=self.seed, verdict=INTERRUPTED)
+        result = Result(title=self.scenario.title, world="live", seed=self.seed).with_further_outcome(
+            RUN_IS_COMPLETE.judged(INTERRUPTED)
+        )
         if self._runs.counts:
             result = self._runs.worst_run
         if is_interrupted:
-            result = replace(result, verdict=result.verdict + INTERRUPTED)
+            result = result.with_further_outcome(RUN_IS_COMPLETE.judged(INTERRUPTED))
         as_played = generate_scenario_for_seed(self.scenario, result.seed)
         return scenario_report(as_played, result, self._replay_command, self._recording, self._search)
 

@@ -27,6 +27,7 @@ from shoal.report.messages import diagram_lines
 from shoal.report.seeds import VerdictTally
 from shoal.report.summary import engine_choice_lines, format_timed_event
 from shoal.scenario.results import guest_run
+from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import INTERRUPTED, Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of
@@ -92,7 +93,7 @@ class SimulationRunner:
             result = _unfinished_run(engine, scenario, seed)
         result = replace(result, engine_reason=str(engine.choice))
         if is_interrupted:
-            result = replace(result, verdict=result.verdict + INTERRUPTED)
+            result = result.with_further_outcome(RUN_IS_COMPLETE.judged(INTERRUPTED))
         as_played = engine.scenario_for_seed(scenario, result.seed)
         report = scenario_report(
             as_played, result, partial(engine.replay_command, file), self._recording, search
@@ -222,4 +223,6 @@ def _print_event(at: float, what: str) -> None:
 
 def _unfinished_run(engine: Engine, scenario: Scenario, seed: int) -> Result:
     world = guest_run.WORLD if engine.choice.is_guest else "simulated"
-    return Result(title=scenario.title, world=world, seed=seed, verdict=INTERRUPTED)
+    return Result(title=scenario.title, world=world, seed=seed).with_further_outcome(
+        RUN_IS_COMPLETE.judged(INTERRUPTED)
+    )

@@ -15,9 +15,9 @@ from shoal.engines.engine import Engine, EngineOptions
 from shoal.guest.choice import EngineChoice
 from shoal.guest.experiment import Experiment
 from shoal.guest.shrink import GuestScenarioShrinker
-from shoal.judge.verdict import Verdict
 from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.results import guest_run
+from shoal.scenario.results.outcomes import Claim
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variables import group_seeds_by_variable_values, variable_values_for_seed
@@ -98,7 +98,7 @@ class GuestKernelEngine(Engine):
             difference := experiment.describe_replay_difference(wanted, scenario, result.guest, self.without)
         ):
             return replace(result, guest=replace(result.guest, has_repeated=True), run_log=())
-        result = replace(result, verdict=result.verdict + Verdict(undecided=(difference,)))
+        result = result.with_further_outcome(Claim("replays", wanted).unchecked(difference))
         return experiment.check_failure_replays_identically(scenario, result, self.without)
 
     def shrink_scenario(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result] | None:

@@ -27,7 +27,6 @@ from shoal.guest.preparation import PreparedGuestFiles
 from shoal.guest.processor import advice_for_differing_replay
 from shoal.guest.progress import Progress
 from shoal.guest.snapshots import SNAPSHOTS, SnapshotKey, boot_seed_for
-from shoal.judge.verdict import Verdict
 from shoal.pools.process_pool import assign_cpus, play_in_seed_order, play_seeds_on_dask
 from shoal.report.difference import first_difference
 from shoal.scenario.compose.project import DeployableComposeProject
@@ -36,6 +35,7 @@ from shoal.scenario.files.node_settings import has_internet
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.results.guest_run import WORLD, GuestRun, ReplayId
+from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Unsupported
@@ -194,9 +194,8 @@ class Experiment:
                 if not isinstance(message, Played):
                     raise GuestExitedEarly("the guest has sent no result: report it")
         except GuestExitedEarly as error:
-            return Result(
-                title=scenario.title, world=WORLD, seed=seed, verdict=Verdict(undecided=(str(error),))
-            )
+            result = Result(title=scenario.title, world=WORLD, seed=seed)
+            return result.with_further_outcome(RUN_IS_COMPLETE.unchecked(str(error)))
         save_run_input_hashes(inputs := self._prepared.input_hashes_for_replay(scenario, without))
         self._last = last = result_of(message, inputs, self._boot), message
         return last[0]

@@ -18,6 +18,7 @@ from shoal.guest.messages import MissingKernelFeature, Played
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
 from shoal.node.internet.notices import SWITCHED_OFF
 from shoal.scenario.files.node_settings import has_internet
+from shoal.scenario.results.result import Result
 
 ROUTINE = re.compile(
     # rseq, clone3, io_uring_setup, pkey_alloc and get_mempolicy, which runtimes try at each start
@@ -39,12 +40,15 @@ TRANSIENT = re.compile(
 OUT_OF_REACH = re.compile(rf"shoal: (\S+) is out of reach: {re.escape(SWITCHED_OFF)}")
 
 
-def verdict_allowing_for_missing_features(played: Played) -> Verdict:
-    """Return a run's verdict, without blaming the user's program for limitations of the guest kernel.
+def result_allowing_for_missing_features(played: Played) -> Result:
+    """Return a run's result, without blaming the user's program for limitations of the guest kernel.
 
     Each finding that such a limitation may have caused is downgraded from "failed" to "undecided".
     """
-    return discount_for_missing_features(played, played.result.verdict)
+    return played.result.with_outcomes(
+        outcome.with_verdict(discount_for_missing_features(played, outcome.verdict))
+        for outcome in played.result.checks
+    )
 
 
 def discount_for_missing_features(played: Played, verdict: Verdict) -> Verdict:

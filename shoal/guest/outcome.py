@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from shoal.guest.inputs import RunInputHash, hashes_by_input_group, input_checksums
 from shoal.guest.machine import BootConfig
 from shoal.guest.messages import Played
-from shoal.guest.missing import verdict_allowing_for_missing_features
+from shoal.guest.missing import result_allowing_for_missing_features
 from shoal.scenario.results.guest_run import WORLD, GuestRun, ReplayId
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.workload_result import OperationResult
@@ -29,7 +29,7 @@ def result_of(played: Played, inputs: Sequence[RunInputHash], boot: BootConfig) 
     The result includes hashes of the run's inputs and output, so that a replay can be compared with it.
     """
     result, status = (
-        replace(played.result, verdict=verdict_allowing_for_missing_features(played)),
+        result_allowing_for_missing_features(played),
         played.status,
     )
     hashes = hashes_by_input_group(inputs)

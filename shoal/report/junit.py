@@ -10,7 +10,8 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from shoal.masking.known import known_secrets
-from shoal.scenario.results.result import INTERRUPTED, SET_UP, Result
+from shoal.scenario.results.outcomes import COMES_BACK, SWARM_RECOVERS
+from shoal.scenario.results.result import Result
 
 Outcome = Literal["", "failure", "error", "skipped"]
 _UNPRINTABLE = re.compile(r"[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
@@ -71,13 +72,13 @@ def _test_cases(result: Result) -> list[JUnitCase]:
         case.lines.append(finding.sentence)
     if result.undecided:
         parts[UNDECIDED] = JUnitCase(UNDECIDED, 0.0, "error", [*result.undecided])
-    ended_early = INTERRUPTED.undecided[0] in result.undecided or any(
-        finding.kind in ("invariant", "crash") or finding.subject == SET_UP for finding in result.failures
+    has_checked_recovery = any(
+        outcome.check in (COMES_BACK, SWARM_RECOVERS.check) for outcome in result.checks
     )
     unchecked = [
         *((case, step.problem) for step, case in steps if step.problem),
         *([(parts["invariants"], "no invariant was checked")] if not result.moments else []),
-        *([(parts["recovery"], "the run ended before it")] if ended_early else []),
+        *([(parts["recovery"], "the run ended before it")] if not has_checked_recovery else []),
     ]
     for case, reason in unchecked:
         if not case.element:

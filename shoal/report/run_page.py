@@ -12,6 +12,7 @@ from shoal.report.summary import summary, undecided_reasons
 from shoal.report.system import duplicated_writes, system_report_data
 from shoal.report.traffic_table import HEADS, traffic_table_rows
 from shoal.scenario.faults.fork import latest_fault_removal_times
+from shoal.scenario.results.outcomes import describe_counts
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.model import Scenario
@@ -43,6 +44,7 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
             "again": again,
             "summary": [*summary(scenario, result)],
             "result": replace(shorter, samples=(), traffic=(), answers=(), messages=(), printed=()).as_json(),
+            "check_counts": describe_counts(result.checks),
             "messages": [*messages.diagram_lines(result)],
             "system": system_report_data(scenario, result),
             "undecided": undecided_reasons(verdict),

@@ -16,6 +16,7 @@ from shoal.scenario.checks.started import has_user_programs_under_test
 from shoal.scenario.results.assertions import AssertionTally
 from shoal.scenario.results.fault_effects import fault_summary_lines
 from shoal.scenario.results.guest_run import NO_LATENCIES
+from shoal.scenario.results.outcomes import outcome_summary_lines
 from shoal.scenario.results.result import FAILED, UNDECIDED, Line, Result, Sample, ServiceResult
 from shoal.scenario.results.workload_result import KINDS, WorkloadResult, append_longest_outages
 from shoal.scenario.schema.model import Scenario
@@ -50,6 +51,7 @@ def summary(scenario: Scenario, result: Result, again: str = "") -> Iterator[str
     events leading up to the first finding.
     """
     yield from _measurement_lines(scenario, result)
+    yield from outcome_summary_lines(result.checks)
     if again and result.verdict.findings:
         yield from _lines_before_failure(result)
     if not result.passed:
@@ -83,7 +85,6 @@ def _measurement_lines(scenario: Scenario, result: Result) -> Iterator[str]:
     for both in result.rivals[:OUTAGES_SHOWN]:
         during = f"from {both.began:.1f} to {both.ended:.1f} s"
         yield f"{' and '.join(both.containers)} both had {both.watch}={both.value} {during}"
-    yield from program_exit_lines(result)
     yield from fault_summary_lines(result.faults, result.risks)
     yield from result.notes
     yield from AssertionTally(result.assertions).summary_lines()
@@ -99,16 +100,6 @@ def _measurement_lines(scenario: Scenario, result: Result) -> Iterator[str]:
     yield from engine_choice_lines(result.engine_reason, result.stubs)
     if result.guest is not None:
         yield from filter(None, (NO_LATENCIES, result.guest.warning, result.guest.confirmation))
-
-
-def program_exit_lines(result: Result) -> list[str]:
-    """Return summary lines about the programs that exited with an error during a run.
-
-    Exits that are already reported as findings are not repeated.
-    """
-    named = {finding.subject for finding in result.verdict.findings}
-    named.update(line.partition(" ")[0] for line in result.allowed)
-    return [*(line for line in result.errors if line.partition(" ")[0] not in named), *result.allowed]
 
 
 def engine_choice_lines(reason: str, stubs: Sequence[str]) -> Iterator[str]:

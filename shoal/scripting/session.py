@@ -210,8 +210,6 @@ class ScriptSession:
                 return ""
             if name := _container_started_by(step):
                 self.logs.record_container_start(name)
-            if isinstance(step, model.RunStep):
-                run.script.forget_seen_container_exit(step.name)
             done, facts = self.wait_for(execute(next(self._steps if is_listed else self._calls), step))
         except (Unsupported, NodeError) as error:
             raise Refused(str(error)) from None
@@ -283,7 +281,7 @@ class ScriptSession:
         check_hosts_exist([host], self.testbed.node_names())
         if method.upper() not in ("GET", "HEAD"):
             if not STORAGE.search(path):
-                self.run.script.record_api_request(f"{method.upper()} {path}")
+                self.run.script.record_api_request(method.upper(), path, body)
             if MEMBERSHIP.search(f"{method.upper()} {path}"):
                 self.run.on_membership_change()
         outcome = self.wait_for(self.testbed.request(host, method, path, body))

@@ -55,8 +55,8 @@ def simulated(
     Seed 0 uses typical latencies, and every other seed uses different latencies.
     ``settings`` are settings of every node (`python -m shoal.node --help`), such as ``{"lease_s": "2"}``.
     With ``formed=False`` the hosts belong to no swarm, until the script sends the requests of
-    `docker swarm init` and `join`. ``recovery`` (in seconds) and the ``checks`` settle, may_crash, may_exit
-    and may_stay_down mean the same as these keys in a scenario file.
+    `docker swarm init` and `join`. ``recovery`` (in seconds) and the ``checks`` settle, may_crash, may_exit,
+    may_panic and may_stay_down mean the same as these keys in a scenario file.
 
     Leaving the block raises AssertionError if the swarm's verdict is "failed", and Undecided if it is
     "undecided". A fault that had no effect gives only a UserWarning. For a failed workload, see
@@ -95,8 +95,8 @@ def live(
 
     With a ``name``, use that running cluster, and afterwards remove only what the script created. Without a
     name, start a new cluster, and stop it afterwards. ``seed`` affects only ``Swarm.random``. ``recovery``
-    and the ``checks`` settle, may_crash, may_exit and may_stay_down mean the same as these keys in a scenario
-    file.
+    and the ``checks`` settle, may_crash, may_exit, may_panic and may_stay_down mean the same as these keys in
+    a scenario file.
 
     Leaving the block raises AssertionError if the swarm's verdict is "failed", and Undecided if it is
     "undecided".

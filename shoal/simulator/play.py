@@ -19,6 +19,7 @@ from shoal.node.interfaces import Channel
 from shoal.scenario.faults.chaos import generate_scenario_for_seed
 from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.play.timeline import TimelinePlayer
+from shoal.scenario.results.outcomes import SHOAL_IS_SOUND
 from shoal.scenario.results.result import Line, Message, Result
 from shoal.scenario.schema.model import AnyStep, Scenario
 from shoal.scenario.schema.programs import all_programs, is_python
@@ -201,9 +202,8 @@ async def _play(scenario: Scenario, seed: int, options: _PlayOptions) -> ResultW
         world.log.crashes.pop_new_crashes_as_verdict(start)
     )  # during the shutdown
     result = msgspec.structs.replace(
-        result,
+        result.with_further_outcome(SHOAL_IS_SOUND.judged(crashes)),
         story=_event_log_lines(world, start),
-        verdict=result.verdict + crashes,
         stubs=stubbed_images(scenario),
     )
     if result.verdict.findings or options.is_replay:

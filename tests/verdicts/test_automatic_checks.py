@@ -18,7 +18,8 @@ KILL = {"at": "3s", "do": "kill", "container": "web", "for": "1s"}
 KILL_DB = KILL | {"container": "db"}
 STOP_DB = {"at": "3s", "do": "stop", "container": "db"}
 FETCH = {"from": "probe", "to": "web", "kind": "fetch", "settle": "3s"}
-NEEDS_DB = "while ping -c1 -W1 db >/dev/null 2>&1; do sleep 0.3; done; echo cannot reach db; exit 1"
+NEEDS_DB = "while ping -c1 -W1 db >/dev/null 2>&1; do sleep 0.3; done; echo cannot reach db >&2; exit 1"
+CALLS_DB = "ping -c1 -W1 db >/dev/null 2>&1"
 CORRUPT = "echo FATAL: the log is corrupt >&2; echo bye >&2; exit 1"
 
 
@@ -74,15 +75,21 @@ CASES = {
     "a panic long after a fault": (
         system(PANICS.replace("sleep 3", "sleep 20"), KILL_DB, lasts="21s"),
         "failed",
-        'The fault before it: "docker kill db',
+        "No fault had touched it, or a container that it talks to",
     ),
     "a signal during a fault": (system(SEGFAULTS, KILL_DB), "failed", "died of SIGSEGV"),
     "a job": (system("sleep 3", restart="no"), "passed", ""),
     "a job with a result": (
         system("sleep 3; echo 3 files; exit 3", restart="no"),
-        "passed",
-        "ended with exit code 3",
+        "undecided",
+        "a crash or the result of a job",
     ),
+    "a job with an expected result": (
+        system("sleep 3; exit 3", restart="no", may_crash=["web"]),
+        "passed",
+        "exited with code 3",
+    ),
+    "a job with an error": (system(f"sleep 3; {CORRUPT}", restart="no"), "failed", "web has crashed"),
     "a job that is tried again": (
         system(restarts_as("true", "sleep 3; exit 1"), restart="on-failure"),
         "passed",
@@ -90,7 +97,7 @@ CASES = {
     ),
     "a periodic job": (system("sleep 1", KILL_DB), "passed", ""),
     "a late dependency": (
-        system(restarts_as(SERVE, "sleep 3; echo connection refused; exit 1")),
+        system(restarts_as(SERVE, f"{CALLS_DB}; sleep 3; echo connection refused; exit 1")),
         "passed",
         "",
     ),
@@ -98,7 +105,11 @@ CASES = {
     "a long back-off": (system(NEEDS_DB, KILL_DB | {"for": "70s"}, lasts="73s"), "passed", "cannot reach db"),
     "a forbidden exit": (system(NEEDS_DB, KILL_DB, may_exit=False), "failed", "`may_exit: [web]`"),
     "an exit without a return": (system(NEEDS_DB, KILL_DB, restart="no"), "failed", "web did not come back"),
-    "its dependency is stopped": (system(NEEDS_DB, STOP_DB), "passed", "the scenario has not undone"),
+    "its dependency is stopped": (
+        system(NEEDS_DB, STOP_DB),
+        "passed",
+        'waived by "docker stop db" at 3.0 s: web is down',
+    ),
     "a crash loop": (
         system(restarts_as(CORRUPT), KILL),
         "failed",
@@ -148,22 +159,22 @@ CASES = {
         "still fail",
     ),
     "a stop cuts the recovery short": (
-        system(FORGETS_PAGE, KILL, STOP_DB | {"at": "8s"}, traffic=[FETCH], lasts="9s"),
+        system(f"{CALLS_DB}; {FORGETS_PAGE}", KILL, STOP_DB | {"at": "6s"}, traffic=[FETCH], lasts="9s"),
         "undecided",
-        "had not recovered",
+        'might have worked without "docker stop db"',
     ),
-    "a stop during the fault": (
+    "a bystander is stopped during the fault": (
         system(FORGETS_PAGE, KILL, STOP_DB, traffic=[FETCH]),
-        "passed",
-        "was not checked: it fails at the end",
+        "failed",
+        "still fail",
     ),
     "a bug is no lost connection": (
         system(restarts_as(SERVE, "sleep 20; echo KeyError: connection; exit 1"), KILL_DB, lasts="21s"),
         "failed",
         "has crashed",
     ),
-    "a server leaves with 0 and an error": (
-        system(NEEDS_DB.replace("exit 1", "exit 0"), KILL_DB, restart="no", traffic=[FETCH]),
+    "a server leaves with 0 during a fault": (
+        system(f"{SERVE} & {NEEDS_DB}".replace("exit 1", "exit 0"), KILL_DB, restart="no", traffic=[FETCH]),
         "failed",
         "did not come back",
     ),
@@ -190,13 +201,13 @@ CASES = {
         "passed",
         "",
     ),
-    "it has never worked": (system("sleep 999", KILL, traffic=[FETCH]), "passed", ""),
+    "it has never worked": (system("sleep 999", KILL, traffic=[FETCH]), "undecided", "have never worked"),
     "writes work again": (system(SERVE, KILL | {"for": "2s"}, traffic=[SET]), "passed", ""),
     "writes stay broken": (system(STICKS, KILL, traffic=[SET]), "failed", "its writes still fail"),
     "reads stay broken": (
         system(STICKS.replace("stuck", "blind"), KILL, traffic=[SET | {"reads": 0.5}]),
         "failed",
-        "no read has succeeded in web",
+        "its reads in web still fail",
     ),
     "a read that has never worked": (
         system(SERVE, KILL | {"for": "2s"}, traffic=[SET | {"read": ["cat", "/tmp/typo"]}]),

@@ -7,6 +7,7 @@ from shoal.report.summary import summary
 from shoal.scenario.files.load import parse
 from shoal.simulator.play import play
 from tests.verdicts.test_automatic_checks import (
+    CALLS_DB,
     CORRUPT,
     FETCH,
     KILL,
@@ -29,8 +30,8 @@ CASES = {
         "failed",
         "did not come back",
     ),
-    "one panic near a fault": (
-        system(restarts_as(SERVE, "sleep 8; echo panic: boom; exit 2"), KILL_DB, lasts="9s"),
+    "one panic after the fault of a dependency": (
+        system(restarts_as(SERVE, f"{CALLS_DB}; sleep 8; echo panic: boom; exit 2"), KILL_DB, lasts="9s"),
         "passed",
         "has ended after",
     ),
@@ -60,7 +61,7 @@ CASES = {
         "has crashed",
     ),
     "it notices a fault late": (
-        system(restarts_as(SERVE, f"sleep 60; {REFUSED}"), KILL_DB, lasts="61s"),
+        system(restarts_as(SERVE, f"{CALLS_DB}; sleep 60; {REFUSED}"), KILL_DB, lasts="61s"),
         "passed",
         "has ended after",
     ),
@@ -82,8 +83,13 @@ CASES = {
         "",
     ),
     "a command closes the server": (system(CLOSES, CLOSE, traffic=[FETCH], lasts="8s"), "passed", ""),
-    "the server is a job": (
+    "the server may be a job": (
         system(f"timeout 4 {SERVE}; true", restart="no", traffic=[FETCH], lasts="8s"),
+        "undecided",
+        "It may have finished",
+    ),
+    "the server is a job": (
+        system(f"timeout 4 {SERVE}; true", restart="no", traffic=[FETCH], lasts="8s", may_stay_down=["web"]),
         "passed",
         "",
     ),

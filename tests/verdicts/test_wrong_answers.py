@@ -11,7 +11,8 @@ from shoal.simulator.play import play
 from tests.verdicts.test_automatic_checks import FETCH, KILL_DB, system
 
 PYTHON_SERVER = """
-import http.server, itertools, os
+import http.server, itertools, os, socket
+socket.gethostbyname("db")
 numbers = itertools.count()
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
@@ -39,6 +40,14 @@ def test_the_answers_of_a_server_after_a_fault(status, word, jails):
     fields["containers"]["web"] |= {"image": "python", "command": command}
     verdict = play(parse(json.dumps(fields))).result.verdict
     assert verdict.word == word, verdict
+
+
+@pytest.mark.slow
+def test_a_server_that_begins_to_fail_at_times_needs_no_fault_to_be_found(jails):
+    fields = json.loads(system("", traffic=[FETCH], lasts="8s"))
+    server = PYTHON_SERVER.format(status="500 if number > 4 and number % 2 else 200")
+    fields["containers"]["web"] |= {"image": "python", "command": ["python", "-c", server]}
+    assert "its requests still fail" in str(play(parse(json.dumps(fields))).result.verdict)
 
 
 def test_may_differ_allows_no_invented_value_in_a_replica_that_lags():

@@ -1,209 +1,263 @@
-"""Checks that everything comes back: waits until the containers are up and healthy after the faults."""
+"""Checks that a program is up and healthy after the faults, unless it has finished or was stopped."""
 
 from __future__ import annotations
 
-import asyncio
-import json
+import itertools
 import math
-from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass, field
-from typing import Any
+from dataclasses import dataclass
+from typing import NamedTuple
 
-from shoal.judge.verdict import Finding, Verdict
-from shoal.machine import timeouts
-from shoal.node.containers.health import health_check_from_config
-from shoal.node.containers.restart_policy import BACKOFF_MAX_S
-from shoal.scenario.automatic.crashes import error_exits
-from shoal.scenario.automatic.disturbances import describe_preceding_fault
-from shoal.scenario.automatic.facts import RecoveryCheckContext
-from shoal.scenario.automatic.standing import STEADY_S_MAX, RecoveryStatus, recovery_status_of
-from shoal.scenario.docker.client import DockerClient, error_message, ok
-from shoal.scenario.docker.commands import last_line
-from shoal.scenario.observers.parties import FailureCauseClassifier
-from shoal.scenario.worlds.last_error import LENGTH_MAX, last_error
-from shoal.scenario.worlds.testbed import Testbed
-from shoal.scenario.worlds.transcript import MainProcessSummary
+from shoal.judge.verdict import Finding
+from shoal.scenario.automatic import crashes, excuses
+from shoal.scenario.automatic.crashes import AT_ONCE_LIVE_S, AT_ONCE_S, UP_S
+from shoal.scenario.automatic.facts import CLOCK_ERROR_S, Facts
+from shoal.scenario.automatic.programs import Program
+from shoal.scenario.automatic.wording import with_context, with_last_error
+from shoal.scenario.results.outcomes import COMES_BACK, CheckOutcome, Claim
+from shoal.scenario.worlds.exits import ProgramExit
 
-POLL_S = 0.5
-QUIET_S = 6.0
-"""A wait that lasts longer than this is announced in a progress line."""
+WATCH_S_MAX = 30.0
+"""The longest uptime that a single crash makes Shoal wait for."""
 
 
-@dataclass(slots=True)
-class ContainerRecoveryCheck:
-    """Checks that the containers of a run are running and healthy again after the faults.
+class ContainerState(NamedTuple):
+    """What a container's host has last said about it."""
 
-    They have ``settle_s`` seconds to recover, counted from the creation of this object.
-    """
+    status: str = "running"
+    """The status in `docker inspect`, "removed", or "" if it is unknown."""
+    error: str = ""
+    """Why the container cannot start, or why its status is unknown."""
+    health_failure: str = ""
+    """The output of its health check, if that has just failed."""
+    is_health_starting: bool = False
 
-    testbed: Testbed
-    docker: DockerClient
-    read_facts: Callable[[], Awaitable[RecoveryCheckContext]]
-    say: Callable[[str], None]
-    settle_s: float
-    _began: float = field(default_factory=timeouts.now)
-    """When the wait began, on the clock of Shoal's timeouts, which runs slower on a busy machine."""
-    _overdue_at: float = math.inf
-    _standings: dict[str, RecoveryStatus] = field(default_factory=dict)
-    _announced: set[str] = field(default_factory=set)
 
-    async def wait_for_containers(self, *, only_restarts: bool = False) -> None:
-        """Poll the containers until each is known to be up or to stay down, or until time runs out.
+class Pending(NamedTuple):
+    """The answer that a program must be watched for longer, at least until ``until``."""
 
-        With ``only_restarts``, only poll until no container is waiting to be restarted.
-        """
-        while True:
-            waited_s = timeouts.now() - self._began
-            if waited_s >= self.settle_s:
-                self._overdue_at = min(self._overdue_at, self.testbed.now())
-            facts = await self.read_facts()
-            programs = self._programs_that_must_recover(facts)
-            if only_restarts:
-                programs = {name: program for name, program in programs.items() if not program.is_running}
-            standings = await asyncio.gather(
-                *(self._inspect_recovery(facts, program) for program in programs.values())
+    reason: str
+    until: float = -math.inf
+
+
+@dataclass(frozen=True)
+class ComebackCheck:
+    """Decides whether one program has come back. ``due`` is the time at which `settle` is over."""
+
+    facts: Facts
+    program: Program
+    state: ContainerState
+    due: float
+
+    def outcome(self) -> CheckOutcome:
+        """Return the outcome, at a time when Shoal will wait no longer."""
+        answer = self.outcome_so_far()
+        if isinstance(answer, Pending):
+            name = self.program.name
+            return self._claim.unchecked(
+                f"{name} has not come back yet: {answer.reason}. Make `settle` longer"
             )
-            self._standings = dict(zip(programs, standings, strict=True))
-            pending = [name for name, standing in self._standings.items() if standing.word == "pending"]
-            if not pending or self.testbed.now() >= self._overdue_at + BACKOFF_MAX_S + 2 * STEADY_S_MAX:
-                return
-            for name in pending:
-                if waited_s >= QUIET_S and name not in self._announced:
-                    self._announced.add(name)
-                    self.say(f"waiting for {name} to come back (`settle`): {self._standings[name].text}")
-            await self.testbed.sleep_until(self.testbed.now() + POLL_S)
+        return answer
 
-    async def verdict(self, parties: FailureCauseClassifier) -> tuple[Verdict, list[str]]:
-        """Return a verdict on whether the containers had recovered when they were last polled.
+    def outcome_so_far(self) -> CheckOutcome | Pending:
+        """Return the outcome, or Pending if more time can change it."""
+        program, state = self.program, self.state
+        if program.aborted:
+            return self._claim.unchecked(crashes.describe_abort(program))
+        if not program.exits and not program.was_healthy:
+            return self._claim.held("it ran all the time")
+        if program.is_listed_in(self.facts.scenario.may_stay_down):
+            return self._claim.waived("`may_stay_down`", f"{program.name} need not be up at the end")
+        if program.exits and (outcome := self._judge_intended_end()):
+            return outcome
+        if not state.status:
+            return Pending(state.error)
+        if program.running_since is not None and self.facts.now >= self._watched_until(program.running_since):
+            return self._judge_health(self.facts.now - program.running_since)
+        return self._judge_failures() if self._failures else self._judge_restart()
 
-        Also return notes on the containers that are down for an acceptable reason.
-        """
-        verdict, notes, facts = Verdict(), [], await self.read_facts()
-        for name, (word, text, since, is_certain) in self._standings.items():
-            if word == "excused" and text:
-                notes.append(f"{name} is down: {text}")
-            elif word == "pending":
-                verdict += Verdict(undecided=(f"{name} has not come back yet: {text}. Make `settle` longer",))
-            elif word == "down":
-                sentence = (
-                    f"{name} did not come back: {text}. "
-                    f"{describe_preceding_fault(facts.disturbances, since, name)}. "
-                    f"`may_stay_down: [{name}]` allows this"
+    @property
+    def _claim(self) -> Claim:
+        return Claim(COMES_BACK, self.program.name)
+
+    @property
+    def _reach(self) -> excuses.Reach:
+        return excuses.reach_of(self.facts, self.program.name)
+
+    @property
+    def _is_final(self) -> bool:
+        """Whether nothing will start the program again."""
+        return self.state.status in ("exited", "dead", "removed")
+
+    @property
+    def _failures(self) -> list[ProgramExit]:
+        """The program's exits since the engine last stopped it, oldest first."""
+        latest_first = itertools.takewhile(
+            lambda end: not crashes.was_taken_down(self.facts, self.program, end),
+            reversed(self.program.exits),
+        )
+        return list(latest_first)[::-1]
+
+    def _judge_intended_end(self) -> CheckOutcome | None:
+        """Return the outcome if the program's last exit needs no comeback, and otherwise None."""
+        facts, program, last = self.facts, self.program, self.program.exits[-1]
+        is_down = f"{program.name} is down"
+        if not self._failures:
+            for fault in facts.faults:
+                is_stopped_for_good = (
+                    fault.is_permanent and fault.takes_down and program.name in fault.targets
                 )
-                finding = Finding("recovery", sentence, since, subject=name)
-                verdict += parties.attribute_blame(Verdict((finding,)), is_certain=is_certain)
-        return verdict, notes
-
-    def _programs_that_must_recover(self, facts: RecoveryCheckContext) -> dict[str, MainProcessSummary]:
-        """Return the containers whose recovery must be checked, because they have exited or were healthy.
-
-        Successive tasks in one slot of a swarm service are merged into one entry.
-        """
-        docker, programs = self.docker, dict[str, MainProcessSummary]()
-        for program in facts.programs:
-            name = program.container
-            if program.aborted or facts.exemption_applies_to_program(facts.scenario.may_stay_down, program):
-                continue
-            if program.service:
-                slot = name.rpartition(".")[0]
-                programs[slot] = (
-                    _merge_exits_of_replaced_container(programs[slot], program)
-                    if slot in programs
-                    else program
-                )
-            elif name in docker.containers and not (
-                docker.was_container_host_killed(name) or name in docker.stopped
-            ):
-                is_replaced = name in programs
-                programs[name] = (
-                    _merge_exits_of_replaced_container(programs[name], program) if is_replaced else program
-                )
-        return {name: program for name, program in programs.items() if program.exits or program.was_healthy}
-
-    async def _inspect_recovery(
-        self, facts: RecoveryCheckContext, program: MainProcessSummary
-    ) -> RecoveryStatus:
-        now = self.testbed.now()
-        if program.service:
-            is_replaced = program.is_running or not program.exits[-1].is_stopped
-            is_abandoned = not program.is_running and now >= max(
-                self._overdue_at, program.exits[-1].at + self.settle_s
-            )
-            status = "restarting" if is_replaced and not is_abandoned else "exited"
-            return recovery_status_of(facts, program, status, now, self._overdue_at)
-        answer = await self.docker.send_container_request(program.container, "GET", "/json")
-        if answer.code == 404:  # a script has removed it with a request of its own
-            return RecoveryStatus("excused")
-        if not ok(answer):
-            return RecoveryStatus("pending", f"its host does not answer: {error_message(answer)}")
-        inspected = json.loads(answer.text)
-        state = inspected["State"]
-        if state["Running"] and not state["Restarting"]:
-            is_consistent = program.is_running
-        else:
-            is_consistent = not program.is_running
-        if not is_consistent:  # it has started or ended since the facts were read
-            return RecoveryStatus("pending", f"it is {state['Status']}")
-        if state["Status"] == "exited" and (standing := self._judge_exited_container(facts, program, state)):
-            return standing
-        standing = recovery_status_of(facts, program, state["Status"], now, self._overdue_at)
-        if standing.word == "up" and program.was_healthy and state["Status"] == "running":
-            return await self._run_health_check(facts, program, inspected)
-        return standing
-
-    def _judge_exited_container(
-        self, facts: RecoveryCheckContext, program: MainProcessSummary, state: Mapping[str, Any]
-    ) -> RecoveryStatus | None:
-        """Return the recovery status of an exited container in three special cases, and otherwise None.
-
-        The cases are a crash in a run without faults, a container that Docker cannot start, and a container
-        without a restart policy that went down with its host.
-        """
-        last, placed = program.exits[-1], self.docker.containers[program.container]
-        if (last, "") in error_exits(facts, program) and not facts.disturbances:
-            return RecoveryStatus("excused")  # the crash is the finding
-        if not last.is_stopped or facts.all_names_of_program(program) & facts.names_expected_down:
+                if is_stopped_for_good and not program.is_running:
+                    return self._claim.waived(str(fault), is_down)
+        expected = facts.expectation_of(program, last)
+        if expected and (self._is_final or (expected.covers_error and self._failures)):
+            return self._claim.waived(expected.stated_by, is_down)
+        if not self._failures:
             return None
-        if state["Error"]:  # the start came after the exit, so a stall in between can be its cause
-            return RecoveryStatus("down", f"it cannot be started: {state['Error']}", self.testbed.now())
-        if placed.node in self.docker.ended_nodes and placed.spec.restart == "no" and self.docker.knows_all:
-            text = f"it went down with {placed.node}, and has no `restart:` policy"
-            # A scenario's plain `alpine` is only a place from which to send requests.
-            is_under_test = placed.service or placed.spec.runs_user_program
-            return RecoveryStatus("down" if is_under_test else "excused", text, last.at, is_certain=True)
-        return None
+        if self._is_final and (declared := crashes.declaration_of_exit(facts, program, last)):
+            return self._claim.waived(declared, is_down)
+        return self._judge_exit_without_error(last) if last.code == 0 else None
 
-    async def _run_health_check(
-        self, facts: RecoveryCheckContext, program: MainProcessSummary, inspected: Mapping[str, Any]
-    ) -> RecoveryStatus:
-        """Run a container's health check command, and return whether the container has recovered.
+    def _judge_exit_without_error(self, last: ProgramExit) -> CheckOutcome | None:
+        """Return the outcome of a finished job, or None for a server that has given up with exit code 0."""
+        facts, program, first = self.facts, self.program, self.program.exits[0]
+        finished = self._claim.held(f"it finished with exit code 0 at {last.at:z.1f} s")
+        explanation = excuses.explanation_of_exit(facts, program, last)
+        if not program.is_server or (explanation is not None and explanation.is_permanent):
+            return finished
+        has_served = program.was_healthy or bool(program.worked_at)
+        # A batch that its restart policy repeats can have less to do each time, but it serves nobody.
+        was_cut_short = first.is_stopped and last.ran_s < first.ran_s / 2
+        if explanation and was_cut_short and (has_served or last.ran_s < AT_ONCE_S):
+            return None
+        if not has_served or last.at < 0:
+            return finished
+        if excuses.is_during_fault(facts, self._reach, last.at, AT_ONCE_LIVE_S):
+            return None
+        if not self._is_final:  # some servers exit regularly, to be restarted
+            return finished
+        return self._claim.unchecked(
+            f"the server {program.name} {last}. It may have finished, or have given up: "
+            f"if you expect its end, write `may_stay_down: [{program.name_in_keys}]`"
+        )
 
-        The health status in `docker inspect` is not enough, because it can be minutes out of date.
-        """
-        check, began = health_check_from_config(inspected["Config"]), self.testbed.now()
-        if check is None:
-            return RecoveryStatus("up")
-        outcome = await self.docker.execute(program.container, check.command, check.timeout_s, is_own=True)
-        if outcome.code == 0:
-            return RecoveryStatus("up")
-        text = f"it was healthy, but its health check now fails ({last_line(outcome.text)[:LENGTH_MAX]})"
-        if facts.permanent_disruptions:
-            return RecoveryStatus(
-                "excused", f"{text}; the scenario has not undone {facts.permanent_disruptions[-1]}"
+    def _watched_until(self, running_since: float) -> float:
+        """Return until when a running program must stay up, to show that it is in no crash loop."""
+        facts, program = self.facts, self.program
+        # A job can be a loop that never waits, beside which no virtual time passes.
+        is_used = program.is_server or facts.scenario.judge or self._reach.clients
+        if not program.exits or (facts.is_simulated and not (is_used or self._failures)):
+            return -math.inf
+        if program.is_listed_in(facts.scenario.may_crash):
+            return running_since + UP_S
+        uptime_s = UP_S
+        calm_since = excuses.calm_since(facts, self._reach) - AT_ONCE_S  # a kill ends after the next start
+        for end in program.exits[-3:]:
+            if end.is_stopped or excuses.is_during_fault(facts, self._reach, end.at, AT_ONCE_LIVE_S):
+                continue
+            if end.ran_s < WATCH_S_MAX:
+                uptime_s = max(uptime_s, min(WATCH_S_MAX, 2 * end.ran_s))
+            if end.started >= calm_since and self._failures[1:]:  # it is in a loop, however slow
+                uptime_s = max(uptime_s, end.ran_s + UP_S)
+        return max(running_since + uptime_s, self.due if facts.is_simulated else -math.inf)
+
+    def _judge_health(self, uptime_s: float) -> CheckOutcome | Pending:
+        facts, program, state = self.facts, self.program, self.state
+        if not state.health_failure:
+            if not program.exits:
+                return self._claim.held("it ran all the time, and is healthy")
+            return self._claim.held(f"it was watched for {uptime_s:.0f} s after its last start")
+        text = f"it was healthy, but its health check now fails ({state.health_failure})"
+        excuse = excuses.excuse_for_outage(
+            facts, self._reach, min(facts.now, self.due - facts.scenario.settle_s)
+        )
+        if excuse is None or not excuse.is_certain:
+            if state.is_health_starting:
+                return Pending(f"{text}, and Docker still counts it as starting")
+            if facts.now < self.due:
+                return Pending(text)
+        if excuse is not None:
+            return self._excused(excuse, text)
+        return self._violated(with_last_error(facts, text, [program.name]), facts.now, "unhealthy")
+
+    def _judge_restart(self) -> CheckOutcome | Pending:
+        """Judge a program that was stopped or killed, and has not failed since."""
+        program = self.program
+        if program.running_since is not None:
+            return Pending("it has only just started", self._watched_until(program.running_since))
+        if not self._is_final or not program.exits:
+            return Pending(f"it is {self.state.status}")
+        if self.state.error:  # the start came after the exit, so a stall in between can be its cause
+            return self._violated(f"it cannot be started: {self.state.error}", self.facts.now, "no start")
+        last = program.exits[-1]
+        faults = [
+            fault
+            for fault in self.facts.faults
+            if fault.takes_down and program.name in fault.targets
+            if fault.began - CLOCK_ERROR_S <= last.at <= fault.ended
+        ]
+        if not faults:  # through Docker's socket, or by the swarm's orchestrator
+            return self._claim.waived(
+                "a request to its host", f"{program.name} was stopped at {last.at:z.1f} s"
             )
-        if inspected["State"].get("Health", {}).get("Status") == "starting":
-            return RecoveryStatus("pending", f"{text}, and Docker still counts it as starting", began)
-        if began < self._overdue_at:
-            return RecoveryStatus("pending", text, began)
-        if error := last_error(program.last_lines):
-            text += f', and its last error is "{error}"'
-        return RecoveryStatus("down", text, self.testbed.now())
+        text = f"it went down with {min(program.nodes)}, and has no `restart:` policy that starts it again"
+        if program.is_helper or program.swarm_service:
+            return self._claim.waived(str(faults[-1]), f"{program.name} is down: {text}")
+        return self._violated(text, last.at, "no restart policy", is_certain=True)
 
+    def _judge_failures(self) -> CheckOutcome | Pending:
+        """Judge a program that has exited by itself, and is not yet known to stay up."""
+        facts, program, failures = self.facts, self.program, self._failures
+        last = failures[-1]
+        text = (
+            f"it has ended {len(failures):,} times in a row, and last {last}"
+            if failures[1:]
+            else f"it {last}"
+        )
+        excuse = self._excuse_for_failures()
+        if excuse is not None and excuse.is_certain:
+            return self._excused(excuse, text)
+        # Docker waits up to a minute between restarts, so only a start after `settle` shows a crash loop.
+        if not self._is_final and last.started < self.due:
+            return Pending(text)
+        was_never_up = crashes.exits_while_starting(facts, program) == list(program.exits)
+        if was_never_up and program.failed_start and not program.is_in_project:
+            return self._claim.unchecked(
+                f"the program of {program.name_in_keys} never started: {program.failed_start}"
+            )
+        may_be_result = crashes.may_be_result_of_job(facts, program, last)
+        is_own_end = may_be_result or not excuses.explanation_of_exit(facts, program, last)
+        if self._is_final and is_own_end and program.is_listed_in(facts.scenario.may_crash):
+            return self._claim.waived("`may_crash`", f"{program.name} is down")
+        if may_be_result:
+            return self._claim.unchecked(crashes.describe_unclear_end(program, last))
+        if excuse is not None:
+            return self._excused(excuse, text)
+        return self._violated(
+            text, failures[0].at, last.cause, is_certain=excuses.is_repeated_crash(facts, failures)
+        )
 
-def _merge_exits_of_replaced_container(
-    earlier: MainProcessSummary, later: MainProcessSummary
-) -> MainProcessSummary:
-    """Merge the records of a container and of the container that replaced it, keeping the exits of both."""
-    latest = earlier if earlier.is_running and not later.is_running else later
-    exits = tuple(sorted((*earlier.exits, *later.exits), key=lambda end: end.at))
-    return latest._replace(exits=exits, was_healthy=earlier.was_healthy or later.was_healthy)
+    def _excuse_for_failures(self) -> excuses.Excuse | None:
+        program, failures = self.program, self._failures
+        of_working_runs = [end for end in failures if program.has_worked(end.started, end)]
+        first = of_working_runs[-1] if of_working_runs else failures[0]
+        excuse = excuses.excuse_for_outage(self.facts, self._reach, first.at, of_program=program.name)
+        was_killed = len(failures) < len(program.exits)
+        if excuse is not None and was_killed and excuse.disturbance.began < first.started:
+            return excuse._replace(is_certain=False)  # the kill may have damaged its data instead
+        return excuse
+
+    def _excused(self, excuse: excuses.Excuse, text: str) -> CheckOutcome:
+        text = f"{self.program.name} is down: {text}"
+        if excuse.is_certain:
+            return self._claim.waived(str(excuse.disturbance), text)
+        return self._claim.unchecked(
+            f"{text}. It might have come back without {excuse.disturbance}: "
+            f"undo that, or write `may_stay_down: [{self.program.name_in_keys}]`"
+        )
+
+    def _violated(self, text: str, at: float, cause: str, *, is_certain: bool = False) -> CheckOutcome:
+        name = self.program.name
+        sentence = f"{name} did not come back: {text}"
+        finding = Finding("recovery", sentence, at, subject=name, cause=cause, is_certain=is_certain)
+        key = f"`may_stay_down: [{self.program.name_in_keys}]`"
+        return self._claim.violated(with_context(self.facts, finding, [name], key=key))

@@ -1,213 +1,182 @@
-"""Checks that no program crashes, and distinguishes crashes from deliberate exits.
+"""Checks that a program does not crash.
 
-Many servers exit while a dependency is unreachable, and rely on their restart policy to try again. That is no
-crash. An error exit that neither a fault, a lost dependency nor startup explains is a crash, and so is every
-death by a fatal signal such as SIGSEGV.
+Many servers exit while a dependency is away, and rely on their restart policy. So an error exit is tolerated
+if a disturbance explains it (excuses.py). comeback.py then checks that the program returns.
 """
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Sequence
 
-from shoal.judge.verdict import Finding, Verdict
-from shoal.scenario.automatic.disturbances import STOPPING_S, describe_preceding_fault
-from shoal.scenario.automatic.facts import RecoveryCheckContext
-from shoal.scenario.observers.parties import FailureCauseClassifier
-from shoal.scenario.results.fault_effects import counted
-from shoal.scenario.worlds.exits import FATAL_SIGNALS, ProgramExit
-from shoal.scenario.worlds.transcript import MainProcessSummary
+from shoal.judge.printed import compile_pattern
+from shoal.judge.values import counted
+from shoal.judge.verdict import Finding
+from shoal.scenario.automatic.excuses import explanation_of_exit, is_repeated_crash, stopping_command
+from shoal.scenario.automatic.facts import CLOCK_ERROR_S, Facts
+from shoal.scenario.automatic.programs import Program
+from shoal.scenario.automatic.wording import with_context
+from shoal.scenario.results.outcomes import NO_CRASH, CheckOutcome, Claim
+from shoal.scenario.worlds.exits import FATAL_SIGNALS, STOPPED, ProgramExit
+from shoal.scenario.worlds.transcript import EXITS_MAX
 
-NOTICE_S = 10.0
-"""For this long after its end, a fault explains an exit, whatever the exit message says."""
 AT_ONCE_S, AT_ONCE_LIVE_S = 1.0, 2.0
 """A program that exits within this time has not come up."""
+UP_S = 5.0
+"""A program that has run for this long counts as up, unless requests or health checks can tell."""
 STARTING_S = 30.0
 """For so long after its first start, a program may find that its dependencies are not ready."""
-AT_START = "while the system was starting"
-DEPENDENCY_ERROR = re.compile(
-    r"connect|refused|(\b|CONN)reset|broken ?pipe"
-    r"|unreachable|\breach|no route|timed? ?out|deadline|resolv|bad address"
-    r"|not known|no such host|host not found|ENOTFOUND|EAI_AGAIN|unavailable|not ready|starting up|\bEOF"
-    r"|\b(away|gone|lease|quorum|heartbeat|leadership|no leader|no answer|giving up|session expired)\b",
-    re.IGNORECASE,
-)
+_WORST_FIRST = ("violated", "unchecked", "waived")
 
 
-class ErrorExit(NamedTuple):
-    """A program's unexpected exit with an error, together with its likely cause."""
-
-    end: ProgramExit
-    cause: str
-    """The event that explains the exit, or "" if the exit is a crash."""
-
-
-def error_exits(facts: RecoveryCheckContext, program: MainProcessSummary) -> list[ErrorExit]:
-    """Return each unexpected error exit of a program, together with its likely cause.
-
-    Exits that the scenario itself causes with a stop command, or expects, are left out.
-    """
-    errors: list[ErrorExit] = []
-    earlier_cause = AT_START
-    for end in program.exits:
-        if program.aborted and end.code not in FATAL_SIGNALS:
-            continue  # a limit of the simulation leaves the run undecided
-        cause = ""
-        # A fatal signal during a graceful restart is a crash, too. What stays stopped is the scenario's.
-        is_restarted = program.is_running or end is not program.exits[-1]
-        has_failed = end.is_error or (is_restarted and end.code in FATAL_SIGNALS)
-        if (
-            has_failed
-            and not was_stopped_by_command(facts, program, end)
-            and not facts.expects_exit(program, end)
-        ):
-            cause = _describe_exit_cause(facts, program, end, earlier_cause)
-            errors.append(ErrorExit(end, cause))
-        earlier_cause = cause
-    return errors
+def check_no_crash(facts: Facts, program: Program) -> CheckOutcome:
+    """Return the outcome of a program's worst exit."""
+    claim = Claim(NO_CRASH, program.name)
+    errors = [end for end in program.exits if is_error_exit(facts, program, end)]
+    at_start = set(exits_while_starting(facts, program))
+    outcomes = [_judge_exit(facts, program, [end], is_starting=end in at_start) for end in errors]
+    for state in _WORST_FIRST:
+        worst = [end for end, outcome in zip(errors, outcomes, strict=True) if outcome.state == state]
+        if worst:
+            return _judge_exit(facts, program, worst, is_starting=worst[0] in at_start)
+        if program.aborted:
+            return claim.unchecked(describe_abort(program))
+        if len(program.exits) >= EXITS_MAX:
+            return claim.unchecked(
+                f"{program.name} has exited {EXITS_MAX:,} times, which is the limit: make the run shorter"
+            )
+    return claim.held()
 
 
-def was_stopped_by_command(
-    facts: RecoveryCheckContext, program: MainProcessSummary, end: ProgramExit
-) -> bool:
-    """Return whether the exit ``end`` was caused by a stop command, such as `pkill`, in the scenario."""
-    names = facts.all_names_of_program(program)
-    return any(
-        end.started <= command.began <= end.at <= command.ended + STOPPING_S
-        for command in facts.disturbances
-        if names.intersection(command.stops)
-    )
+def _judge_exit(
+    facts: Facts, program: Program, alike: Sequence[ProgramExit], *, is_starting: bool
+) -> CheckOutcome:
+    """Return the outcome of the first exit in ``alike``. The other exits are only counted."""
+    scenario, name, end = facts.scenario, program.name, alike[0]
+    claim = Claim(NO_CRASH, name)
+    times = f" {counted(len(alike), 'time')}" if alike[1:] else ""
+    ended, crashed = f"{name} has ended{times}", f"{name} has crashed{times}: it {end}"
+    if declared := declaration_of_exit(facts, program, end):
+        return claim.waived(declared, f"{ended}: it {end}")
+    is_signal = end.code in FATAL_SIGNALS
+    may_crash = program.is_listed_in(scenario.may_crash)
+    explanation = explanation_of_exit(facts, program, end)
+    key = "may_crash"
+    if (is_starting or explanation) and not is_signal:
+        when = f"after {explanation}" if explanation else "while the system was starting"
+        if end.at >= 0 and not program.is_listed_in(scenario.may_exit):
+            return claim.violated(_finding(facts, program, [end], f"{ended} {when}: it {end}", "may_exit"))
+        if not _is_forbidden_panic(facts, program, end):
+            if end.is_panic and end.at >= 0 and _had_come_up(program, end) and not (explanation or may_crash):
+                return claim.unchecked(
+                    f"{name} {end}. Shoal cannot tell a crash from a dependency that was not ready: "
+                    f"give {name} a health check or traffic, or write `may_crash: [{program.name_in_keys}]`"
+                )
+            return claim.waived("`may_exit`", f"{ended} {when}: it {end}")
+        key = "may_panic"
+    if may_crash:
+        return claim.waived("`may_crash`", crashed)
+    if _is_retried_job(program) and not is_signal:
+        return claim.waived("its restart policy", f"{crashed}, and has succeeded later")
+    if may_be_result_of_job(facts, program, end):
+        return claim.unchecked(describe_unclear_end(program, end))
+    return claim.violated(_finding(facts, program, alike, crashed, key))
 
 
-def exit_message_blames_dependency(
-    facts: RecoveryCheckContext, program: MainProcessSummary, end: ProgramExit
-) -> bool:
-    """Return whether a program's last error message suggests that it exited because a dependency was down.
-
-    That is assumed if the message reports a connection error or names another container.
-    """
-    if end.looks_like_programming_error:
-        return False
-    others = facts.program_names_and_aliases - facts.all_names_of_program(program)
-    return bool(
-        DEPENDENCY_ERROR.search(end.message) or others.intersection(re.findall(r"[\w-]+", end.message))
-    )
-
-
-def _describe_exit_cause(
-    facts: RecoveryCheckContext, program: MainProcessSummary, end: ProgramExit, earlier_cause: str
-) -> str:
-    """Name the circumstance that explains a program's exit, such as a recent fault; "" if none does.
-
-    ``earlier_cause`` is the result of this function for the program's previous exit.
-    """
+def is_error_exit(facts: Facts, program: Program, end: ProgramExit) -> bool:
+    """Return whether an exit is neither a success, nor the work of the engine or the simulator."""
     if end.code in FATAL_SIGNALS:
-        return ""
-    has_lost_dependency = exit_message_blames_dependency(facts, program, end)
-    if earlier_cause == AT_START and _exited_during_startup(facts, program, end, has_lost_dependency):
-        return AT_START
-    for disturbance in reversed(facts.disturbances):
-        is_recent = end.at <= disturbance.ended + NOTICE_S
-        if disturbance.began <= end.at and (is_recent or has_lost_dependency):
-            return f"after {disturbance}"
-    if earlier_cause not in ("", AT_START) and end.ran_s < NOTICE_S:
-        return earlier_cause
-    if has_lost_dependency:
-        for other in facts.programs:
-            if other is not program and other.exits and 0 <= other.exits[0].at < end.at:
-                return f"after {other.container} had ended"
+        return True
+    if program.aborted or was_taken_down(facts, program, end):
+        return False
+    return end.code != 0
+
+
+def was_taken_down(facts: Facts, program: Program, end: ProgramExit) -> bool:
+    """Return whether the engine has stopped or killed a program, or its host has gone down."""
+    if end.is_stopped:
+        return True
+    # A host that goes down cannot say that it has sent the signal.
+    return end.code in STOPPED[1:] and any(
+        end.started < fault.began <= end.at + CLOCK_ERROR_S and end.at <= fault.ended
+        for fault in facts.faults
+        if fault.takes_down and program.name in fault.targets
+    )
+
+
+def declaration_of_exit(facts: Facts, program: Program, end: ProgramExit) -> str:
+    """Name the step or rule with which the scenario has ordered or expected an exit; "" if there is none."""
+    if command := stopping_command(facts, program, end):
+        return str(command)
+    expected = facts.expectation_of(program, end)
+    if expected is not None and expected.covers_error:
+        return expected.stated_by
+    if end.is_panic or (_is_standalone_job(facts, program) and end.code not in FATAL_SIGNALS):
+        line = end.message if end.is_panic else end.last_line
+        for rule in facts.scenario.judge:
+            applies = not rule.containers or any(map(program.is_named, rule.containers))
+            if applies and rule.at_least and line and compile_pattern(rule.printed).search(line):
+                return f'the rule that demands "{rule.printed}"'
     return ""
 
 
-def _exited_during_startup(
-    facts: RecoveryCheckContext, program: MainProcessSummary, end: ProgramExit, has_lost_dependency: bool
-) -> bool:
-    """Return whether an exit happened while the program was still trying to start up."""
-    if end.at < 0:
+def exits_while_starting(facts: Facts, program: Program) -> list[ProgramExit]:
+    """Return a program's first exits, from the time before it had come up."""
+    exits = []
+    for end in program.exits:
+        has_called = any(call.at <= end.at + CLOCK_ERROR_S for call in facts.calls_of[program.name])
+        may_have_waited = has_called and end.at - program.exits[0].started < STARTING_S
+        is_at_once = end.ran_s < (AT_ONCE_S if facts.is_simulated else AT_ONCE_LIVE_S)
+        is_early = end.at < 0 or is_at_once or may_have_waited
+        if end.is_stopped or not is_early or (end.at >= 0 and program.has_worked(end.started, end)):
+            break
+        exits.append(end)
+    return exits
+
+
+def may_be_result_of_job(facts: Facts, program: Program, end: ProgramExit) -> bool:
+    """Return whether an exit code can be the result of a command, as those of `grep` and `ping` are."""
+    has_failed = end.code in FATAL_SIGNALS or end.is_panic or end.is_out_of_memory or end.wrote_stderr_last
+    return _is_standalone_job(facts, program) and end == program.exits[0] and not has_failed
+
+
+def describe_unclear_end(program: Program, end: ProgramExit) -> str:
+    """Say why an exit for which ``may_be_result_of_job`` holds leaves the run undecided."""
+    return (
+        f"{program.name} {end}, which can be a crash or the result of a job: "
+        f"if you expect it, write `may_crash: [{program.name}]`"
+    )
+
+
+def describe_abort(program: Program) -> str:
+    """Say why a program that the simulator has aborted leaves the run undecided."""
+    return f"the simulation could not run the program of {program.name} to its end: {program.aborted}"
+
+
+def _is_standalone_job(facts: Facts, program: Program) -> bool:
+    is_managed = program.swarm_service or program.is_in_project or program.restart != "no"
+    return not (is_managed or program.is_server or facts.callers_of(frozenset({program.name})))
+
+
+def _is_retried_job(program: Program) -> bool:
+    last = program.exits[-1]
+    is_retried = bool(program.swarm_service) or program.restart.startswith("on-failure")
+    return is_retried and not program.is_running and last.code == 0 and not last.is_stopped
+
+
+def _had_come_up(program: Program, end: ProgramExit) -> bool:
+    if program.has_worked(end.started, end):
         return True
-    if any(facts.first_served.get(name, end.at) < end.at for name in facts.all_names_of_program(program)):
-        return False
-    is_before_faults = not facts.disturbances or end.at < facts.disturbances[0].began
-    if has_lost_dependency and is_before_faults and end.at - program.exits[0].started < STARTING_S:
-        return True
-    return end.ran_s < (AT_ONCE_S if facts.is_simulated else AT_ONCE_LIVE_S)
+    return not (program.worked_at or program.was_healthy) and end.ran_s >= UP_S
 
 
-def has_repeated_crash(facts: RecoveryCheckContext, exits: Sequence[ProgramExit]) -> bool:
-    """Return whether at least two of a program's exits have the same exit code and error message.
-
-    Exits during or just after a stall of a host are ignored, because the stall may have caused them.
-    """
-    stalls = [trouble for trouble in facts.troubles if not trouble.is_load]
-    signatures = []
-    for end in exits:
-        # A stall takes a dependency away, as a fault does.
-        may_follow_stall = not end.message or DEPENDENCY_ERROR.search(end.message)
-        after_s = NOTICE_S if may_follow_stall else AT_ONCE_S
-        if not any(stall.began <= end.at <= stall.ended + after_s for stall in stalls):
-            signatures.append(end.crash_signature)
-    return len(set(signatures)) < len(signatures)
+def _is_forbidden_panic(facts: Facts, program: Program, end: ProgramExit) -> bool:
+    allowance = facts.scenario.may_panic
+    is_allowed = allowance is None or program.is_listed_in(allowance)
+    return end.is_panic and end.at >= 0 and _had_come_up(program, end) and not is_allowed
 
 
-def judge_crashes(
-    facts: RecoveryCheckContext, parties: FailureCauseClassifier
-) -> tuple[Verdict, list[tuple[str, str]]]:
-    """Return a finding for each program that has crashed, and (name, note) for each allowed exit."""
-    verdict, notes = Verdict(), []
-    for name, program, exits in _error_exits_by_name(facts):
-        crashed = [end for end, cause in exits if not cause]
-        explained = [error for error in exits if error.cause and error.end.at >= 0]
-        if crashed:
-            sentence = f"{name} has crashed{_format_repeat_count(len(crashed))}: it {crashed[0]}"
-            is_signal = any(end.code in FATAL_SIGNALS for end in crashed)
-            if facts.exemption_applies_to_program(facts.scenario.may_crash, program) or (
-                _is_retried_job(program) and not is_signal
-            ):
-                notes.append((name, sentence))
-            else:
-                before = describe_preceding_fault(facts.disturbances, crashed[0].at, name)
-                failed = _failed_verdict_for_exit(
-                    name, f"{sentence}. {before}. `may_crash: [{name}]` allows this", crashed[0]
-                )
-                verdict += parties.attribute_blame(
-                    failed, is_certain=is_signal or has_repeated_crash(facts, crashed)
-                )
-        if explained:
-            end, cause = explained[0]
-            sentence = f"{name} has ended{_format_repeat_count(len(explained))} {cause}: it {end}"
-            if facts.exemption_applies_to_program(facts.scenario.may_exit, program):
-                notes.append((name, sentence))
-            else:
-                verdict += parties.attribute_blame(
-                    _failed_verdict_for_exit(name, f"{sentence}. `may_exit: [{name}]` allows this", end)
-                )
-    return verdict, notes
-
-
-def _error_exits_by_name(
-    facts: RecoveryCheckContext,
-) -> Iterator[tuple[str, MainProcessSummary, list[ErrorExit]]]:
-    """Yield (name, latest program, error exits) for each container or swarm service.
-
-    The exits of all containers with the same name, or of the same service, are merged in time order.
-    """
-    groups: dict[str, list[MainProcessSummary]] = {}
-    for program in facts.programs:
-        groups.setdefault(program.service or program.container, []).append(program)
-    for name, programs in groups.items():
-        exits = [error for program in programs for error in error_exits(facts, program)]
-        yield name, programs[-1], sorted(exits, key=lambda error: error.end.at)
-
-
-def _is_retried_job(program: MainProcessSummary) -> bool:
-    """Return whether a program has succeeded in the end, as a job with `restart: on-failure` does."""
-    return not program.is_running and program.exits[-1].code == 0 and not program.exits[-1].is_stopped
-
-
-def _failed_verdict_for_exit(name: str, sentence: str, end: ProgramExit) -> Verdict:
-    return Verdict((Finding("exit", sentence, end.at, subject=name),))
-
-
-def _format_repeat_count(count: int) -> str:
-    return f" {counted(count, 'time')}" if count > 1 else ""
+def _finding(facts: Facts, program: Program, exits: Sequence[ProgramExit], text: str, key: str) -> Finding:
+    is_certain = any(end.code in FATAL_SIGNALS for end in exits) or is_repeated_crash(facts, exits)
+    name = program.name_in_keys
+    finding = Finding("exit", text, exits[0].at, subject=name, cause=exits[0].cause, is_certain=is_certain)
+    return with_context(facts, finding, [program.name], key=f"`{key}: [{name}]`")

@@ -1,150 +1,197 @@
-"""Lists the disturbances of a run: its faults, and disruptive steps such as `stop` and `disconnect`.
-
-The user's system must recover from a temporary disturbance, but not from a disturbance that is never undone.
-"""
+"""Works out which programs each fault, step and command of a run has touched, and for how long."""
 
 from __future__ import annotations
 
 import math
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import replace
+from signal import Signals
+from typing import NamedTuple
 
+from shoal.node.chaos.kinds import Plane
+from shoal.node.containers.output_tap import HARMLESS_SIGNALS
+from shoal.scenario.automatic.facts import CLOCK_ERROR_S, Disturbance, ExpectedEnd, Facts
+from shoal.scenario.automatic.programs import Program
 from shoal.scenario.faults.record import Fault
 from shoal.scenario.results.result import StepResult
-from shoal.scenario.schema import model
+from shoal.scenario.schema import model, swarm_steps
 from shoal.scenario.schema.descriptions import describe_step
-from shoal.scenario.schema.swarm_steps import CreateServiceStep, SwarmStep
-from shoal.scenario.worlds.transcript import MainProcessSummary
+from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep, StoreMemberLostStep
+from shoal.scenario.schema.step import FaultStep
 
-STOPS_PROGRAM = re.compile(
-    r"(?<![\w.-])(p?kill|killall|shutdown|stop|quit|halt|segfault|crash)(?![\w.-])", re.IGNORECASE
+PlayedStep = tuple[model.AnyStep, StepResult]
+_PACKET_PLANES = frozenset({Plane.DATA, Plane.CABLE, Plane.CONTAINERS})
+_KILL_COMMAND = re.compile(
+    r"(?:^|-c |[;&|(\n] *|(?:busybox|xargs|then|do) )(?:\S*/)?(?:p?kill|killall)(?= |$)"
+    r"(?: +(?:-s +|--signal[= ]|-)(?:SIG)?([A-Z][A-Z\d]+|\d+)\b)?"
 )
-"""Matches a command that ends a server on purpose, such as `kill 1` or `redis-cli shutdown`."""
-KILLS_PROCESS = re.compile(r"(^|-c |[;&|] *)(p?kill|killall) ")
-STOPPING_S = 10.0
-"""How long a program may take to exit after a command that stops it."""
-CLOCK_ERROR_S = 0.01
-"""An exit can have a slightly earlier time than the fault that caused it."""
-TOGETHER_S = 0.5
+"""Matches a call of kill, pkill or killall in a command line. The group is its signal."""
 
 
-@dataclass(slots=True)
-class DisruptiveAction:
-    """A fault, or a step such as `stop`, that disturbs the system. Times are seconds since the start."""
+class ApiRequest(NamedTuple):
+    """A request with which a script has changed something through the Engine API."""
 
+    at: float
     what: str
-    began: float
-    ended: float
-    """When the disturbance ended, or infinity while it goes on."""
-    is_lasting: bool = False
-    """Whether the disturbance is permanent, because the run has not undone it."""
-    stops: tuple[str, ...] = ()
-    """For a command that can end programs: its container, and the names among its arguments."""
-    needs_exit: bool = False
-    """Whether it counts only if a container in ``stops`` exits: a test's name can contain "crash"."""
-
-    def __str__(self) -> str:
-        return f'"{self.what}" at {self.began:z.1f} s'
+    container: str = ""
+    """The name or id of the container that it is about, if any."""
+    disconnects: bool = False
 
 
-def disruptions_from_faults(faults: Iterable[Fault]) -> Iterator[DisruptiveAction]:
-    """Convert each fault into a DisruptiveAction, except faults that could not be injected."""
-    for fault in faults:
-        if fault.why == "refusal":
-            continue
-        step, ended = fault.step, math.inf if fault.ended is None else fault.ended
-        disturbance = DisruptiveAction(
-            describe_step(step), fault.began, ended, is_lasting=fault.ended is None
+def disturbance_of_fault(facts: Facts, fault: Fault) -> Disturbance:
+    """Return the period and the targets of a fault."""
+    step = fault.step
+    ended = math.inf if fault.ended is None else fault.ended
+    disturbance = Disturbance(what=describe_step(step), began=fault.began, ended=ended, targets=frozenset())
+    match step:
+        case StoreMemberLostStep():
+            return disturbance
+        case FaultStep():
+            return _with_targets_of_network_fault(facts, step, disturbance)
+        case model.LifecycleStep() | model.DiskStep():
+            targets = facts.programs_named(step.container) | _programs_on(facts, [step.node])
+            takes_down = isinstance(step, model.KillStep | model.RestartStep)
+            return replace(disturbance, targets=targets, takes_down=takes_down)
+        case model.CommandStep():
+            may_last = not (step.undo or step.optional)  # the system must outlive the commands of `chaos`
+            return replace(disturbance, targets=facts.programs_named(step.container), may_last=may_last)
+        case model.DamageStep():
+            return replace(disturbance, targets=facts.programs_named(step.container))
+    raise AssertionError(f"{type(step).__name__} is no fault")
+
+
+def _programs_on(facts: Facts, nodes: Sequence[str]) -> frozenset[str]:
+    return frozenset(name for name, program in facts.programs.items() if not program.nodes.isdisjoint(nodes))
+
+
+def _with_targets_of_network_fault(facts: Facts, step: FaultStep, disturbance: Disturbance) -> Disturbance:
+    """Add the programs that a fault names as a whole, or else the ends of the used links in its scope."""
+
+    def select(containers: Sequence[str], nodes: Sequence[str]) -> frozenset[str]:
+        names = facts.programs_named(*containers) if containers else frozenset(facts.programs)
+        if nodes:
+            names &= _programs_on(facts, nodes)
+        return frozenset(name for name in names if _may_be_in(facts.programs[name], step.networks))
+
+    near, far = select(step.containers, step.on), select(step.to, step.peers)
+    if isinstance(step, ClockSkewStep) or (step.containers and not (step.to or step.peers)):
+        return replace(disturbance, targets=near)
+    sides = [(near, far)]
+    if isinstance(step, PartitionStep) and step.groups:
+        groups = [select((), nodes) for nodes in step.groups]
+        sides = [(group, other) for group in groups for other in groups if other is not group]
+    planes = set(step.planes or step.default_planes())
+    acts_within_hosts = not planes.isdisjoint({Plane.CONTAINERS, Plane.NAMES, Plane.PORTS, Plane.BALANCERS})
+    targets = set()
+    for caller, callee, _, is_lookup_only in facts.contacts:
+        ends = {caller, callee}
+        is_in_scope = any(ends <= side | other and ends & side and ends & other for side, other in sides)
+        crosses_hosts = len(facts.programs[caller].nodes | facts.programs[callee].nodes) > 1
+        if is_in_scope and (crosses_hosts or acts_within_hosts):
+            targets.add(caller)
+            if planes & _PACKET_PLANES and not is_lookup_only:
+                targets.add(callee)
+    return replace(disturbance, targets=frozenset(targets), touches_callees=False)
+
+
+def _may_be_in(program: Program, networks: Sequence[str]) -> bool:
+    return not (networks and program.networks) or not program.networks.isdisjoint(networks)
+
+
+def disturbances_of_steps(facts: Facts, steps: Iterable[PlayedStep]) -> list[Disturbance]:
+    """Return the disturbances of the steps that are no faults. ``steps`` are in chronological order."""
+    disturbances: list[Disturbance] = []
+    away: dict[tuple[str, str], Disturbance] = {}
+
+    def take_away(done: StepResult, container: str, network: str = "") -> None:
+        targets = facts.programs_named(container) & {container}
+        disturbance = Disturbance(
+            what=done.what, began=done.began, ended=math.inf, targets=targets, takes_down=not network
         )
-        if isinstance(step, model.CommandStep):
-            disturbance.is_lasting, disturbance.stops = not step.undo, _names_in_command(step)
-        yield disturbance
+        away.setdefault((container, network), disturbance)
 
+    def bring_back(done: StepResult, container: str, network: str = "") -> None:
+        if disturbance := away.pop((container, network), None):
+            disturbances.append(replace(disturbance, ended=done.ended))
 
-def disruption_from_command(step: model.ExecStep, began: float, ended: float) -> DisruptiveAction | None:
-    """Return a DisruptiveAction if a step's command stops a program, as `pkill` does; otherwise None."""
-    if not STOPS_PROGRAM.search(" ".join(step.command)):
-        return None
-    needs_exit = not KILLS_PROCESS.search(" ".join(step.command))
-    return DisruptiveAction(
-        describe_step(step),
-        began,
-        ended,
-        is_lasting=True,
-        stops=_names_in_command(step),
-        needs_exit=needs_exit,
-    )
-
-
-def did_disruption_take_effect(disturbance: DisruptiveAction, programs: Sequence[MainProcessSummary]) -> bool:
-    """Return whether a fault or a disruptive command really affected the system.
-
-    Some commands are only suspected of stopping a program, and have ``needs_exit`` set. For such a command,
-    the result is True only if its target exited soon afterwards. For everything else, it is always True.
-    """
-    if not disturbance.needs_exit:
-        return True
-    exits = (end for program in programs if program.container in disturbance.stops for end in program.exits)
-    return any(
-        disturbance.began <= end.at <= disturbance.ended + STOPPING_S
-        and not (end.is_stopped or end.looks_like_programming_error)
-        for end in exits
-    )
-
-
-def disruptions_from_steps(
-    steps: Iterable[tuple[model.AnyStep, StepResult]], programs: Sequence[MainProcessSummary]
-) -> list[DisruptiveAction]:
-    """Return a DisruptiveAction for each disruptive step other than a fault, such as `stop`.
-
-    ``steps`` must be in chronological order.
-    """
-    disturbances: list[DisruptiveAction] = []
-    away: dict[tuple[str, str], DisruptiveAction] = {}
-    finished_jobs = {program.container for program in programs if _is_finished_job(program)}
     for step, done in steps:
-        expected_error = getattr(step, "fails", "")
-        if done.is_skipped or expected_error:
-            continue
-        returned = None
         match step:
-            case model.ExecStep():
-                if command := disruption_from_command(step, done.began, done.ended):
-                    disturbances.append(command)
-            case model.StopStep() | model.RemoveStep() | model.DisconnectStep():
-                key = step.container, getattr(step, "network", "")
-                if key not in away and step.container not in finished_jobs and not done.problem:
-                    away[key] = DisruptiveAction(done.what, done.began, math.inf, is_lasting=True)
-                    disturbances.append(away[key])
-            case model.StartStep() | model.RestartStep() | model.ConnectStep():
-                returned = away.pop((step.container, getattr(step, "network", "")), None)
-            case model.RunStep():
-                returned = away.pop((step.name, ""), None)
-            case SwarmStep() if not isinstance(step, CreateServiceStep):
-                disturbances.append(DisruptiveAction(done.what, done.began, done.ended, is_lasting=True))
-        if returned is not None:
-            returned.ended, returned.is_lasting = done.ended, False
-    return disturbances
+            case model.StopStep() | model.RemoveStep(fails=""):
+                take_away(done, step.container)
+            case model.DisconnectStep(fails=""):
+                take_away(done, step.container, step.network)
+            case model.StartStep() | model.RestartStep():
+                bring_back(done, step.container)
+            case model.RunStep(fails=""):
+                bring_back(done, step.name)
+            case model.ConnectStep(fails=""):
+                bring_back(done, step.container, step.network)
+            case swarm_steps.SwarmStep(fails=""):
+                disturbances += _first_stops_after(done.what, done.began, _tasks_changed_by(facts, step))
+    return [*disturbances, *away.values()]
 
 
-def describe_preceding_fault(disturbances: Sequence[DisruptiveAction], at: float, container: str = "") -> str:
-    """Return a sentence that names the last fault or disruptive step before time ``at``.
-
-    ``disturbances`` must be sorted by time. If several began together, a disturbance that mentions
-    ``container`` is preferred.
-    """
-    earlier = [disturbance for disturbance in disturbances if disturbance.began <= at + CLOCK_ERROR_S]
-    if not earlier:
-        return "No fault came before it"
-    together = [disturbance for disturbance in earlier if disturbance.began >= earlier[-1].began - TOGETHER_S]
-    own = [disturbance for disturbance in together if container in re.findall(r"[\w.-]+", disturbance.what)]
-    return f"The fault before it: {(own or together)[-1]}"
-
-
-def _names_in_command(step: model.ExecStep | model.CommandStep) -> tuple[str, ...]:
-    return step.container, *re.findall(r"[\w.-]+", " ".join(step.command))
+def _tasks_changed_by(facts: Facts, step: swarm_steps.SwarmStep) -> list[Program]:
+    tasks = [program for program in facts.programs.values() if program.swarm_service]
+    match step:
+        case swarm_steps.UpdateNodeStep() | swarm_steps.RemoveNodeStep():
+            return [task for task in tasks if step.node in task.nodes]
+        case (
+            swarm_steps.UpdateServiceStep()
+            | swarm_steps.ScaleStep()
+            | swarm_steps.RollbackStep()
+            | swarm_steps.RemoveServiceStep()
+        ):
+            return [task for task in tasks if task.swarm_service == step.service]
+    return []
 
 
-def _is_finished_job(program: MainProcessSummary) -> bool:
-    return not program.is_running and all(end.code == 0 and not end.is_stopped for end in program.exits)
+def _first_stops_after(what: str, began: float, programs: Iterable[Program]) -> Iterator[Disturbance]:
+    """Yield a disturbance for each program that the engine has stopped since a request, until its restart."""
+    for program in programs:
+        stops = [end for end in program.exits if end.is_stopped and end.at >= began - CLOCK_ERROR_S]
+        if stops:
+            is_gone = stops[0] == program.exits[-1] and not program.is_running
+            ended = math.inf if is_gone else stops[0].at
+            targets = frozenset({program.name})
+            yield Disturbance(what=what, began=began, ended=ended, targets=targets, takes_down=True)
+
+
+def disturbances_of_request(facts: Facts, request: ApiRequest) -> Iterator[Disturbance]:
+    """Yield the disturbances of a script's own request: of its container, or else of the swarm's tasks."""
+    targets = facts.programs_named(request.container)
+    if targets:
+        ended = math.inf if request.disconnects else request.at
+        yield Disturbance(what=request.what, began=request.at, ended=ended, targets=targets)
+        programs = [facts.programs[name] for name in sorted(targets)]
+    else:
+        programs = [program for program in facts.programs.values() if program.swarm_service]
+    yield from _first_stops_after(request.what, request.at, programs)
+
+
+def disturbance_of_command(
+    facts: Facts, step: model.ExecStep | model.CommandStep, began: float, ended: float
+) -> Disturbance:
+    """Return the record of a command that has run in a container."""
+    signals = set()
+    for name in _KILL_COMMAND.findall(" ".join(step.command)):
+        signals.add(int(name) if name.isdecimal() else Signals.__members__.get(f"SIG{name}", Signals.SIGTERM))
+    return Disturbance(
+        what=describe_step(step),
+        began=began,
+        ended=ended,
+        targets=frozenset({step.container} & facts.programs.keys()),
+        signals=frozenset(signals - {0, *HARMLESS_SIGNALS}),
+    )
+
+
+def ends_expected_by(steps: Iterable[PlayedStep]) -> Iterator[ExpectedEnd]:
+    """Yield what successful steps have stated about the end of a container, or of a service's tasks."""
+    for step, done in steps:
+        if isinstance(step, model.ExecStep) and step.code < 0:
+            yield ExpectedEnd(step.container, done.ended, f'"{done.what}"', covers_error=False)
+        elif isinstance(step, model.ExpectStep):
+            has_failed = bool(step.task_error) or step.update not in (None, "updating", "completed")
+            if has_failed or step.running == 0:
+                yield ExpectedEnd(step.service, done.ended, f'"{done.what}"', covers_error=has_failed)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Any, Literal, NamedTuple
 
 import msgspec
@@ -16,14 +16,16 @@ import msgspec
 from shoal.judge.verdict import Finding, Line, Verdict
 from shoal.scenario.checks.evidence import RunObservations
 from shoal.scenario.results.assertions import Assertion, AssertionTally
+from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.worlds.transcript import ContainerOutput
 
 FINDINGS_MAX = 100
 TEXT_MAX = 300
-OUTPUT_VARIABLE = "ANTITHESIS_SDK_LOCAL_OUTPUT"
+ASSERTIONS_HOLD = "assertions hold"
 _LOG_STREAM = re.compile(r"/dev/std(out|err)|/(dev|proc/\w+)/fd/[12]")
 _RECORD = re.compile(r'\{\s*"antithesis_assert"\s*:\s*')
-_NO_OUTPUT = re.compile(r"antithesis-sdk-go\W+Failed to (?:truncate|open)")
+_SDK_RECORD = re.compile(r'\{\s*"antithesis_\w+"\s*:')
+"""Matches any record of the SDK. A working SDK begins with the record of its version."""
 
 
 class _AssertionRecord(msgspec.Struct, frozen=True):
@@ -32,7 +34,8 @@ class _AssertionRecord(msgspec.Struct, frozen=True):
     message: str
     hit: bool
     must_hit: bool
-    condition: bool
+    condition: Any
+    """The Python SDK prints the value as it is, such as a list."""
     location: dict[str, Any] | None = None
     details: Any = None
 
@@ -45,7 +48,7 @@ class _AssertionRecord(msgspec.Struct, frozen=True):
             kind=self.display_type[:TEXT_MAX],
             location=f"{place['file']}:{place.get('begin_line', 0)}"[-TEXT_MAX:] if place.get("file") else "",
             must_be_reached=self.must_hit,
-            is_reached=self.hit and (self.condition or self.assert_type != "sometimes"),
+            is_reached=self.hit and (bool(self.condition) or self.assert_type != "sometimes"),
             is_broken=self.hit and (is_false or is_forbidden),
         )
 
@@ -56,45 +59,58 @@ class _PrintedAssertion(NamedTuple):
     """The parsed assertion record, or None if the line cannot be parsed."""
 
 
-def check_assertions(run: RunObservations) -> Verdict:
-    """Return a verdict with a finding for each Antithesis SDK assertion that a program has violated.
-
-    The verdict is undecided if the SDK's output is incomplete or unreadable.
-    """
-    findings: dict[str, Finding] = {}
-    doubts: dict[str, str] = {}
+def check_assertions(run: RunObservations) -> Iterator[CheckOutcome]:
+    """Yield an outcome for each container that uses the Antithesis SDK, or is configured for it."""
     lines = _antithesis_output_lines(run.output)
+    users = dict.fromkeys(line.who for line in lines if _SDK_RECORD.search(line.what))
+    broken: dict[str, set[str]] = {name: set() for name in users}
+    unreadable: set[str] = set()
     for line, record in _parse_assertion_records(lines):
+        claim = Claim(ASSERTIONS_HOLD, line.who)
         if record is None:
-            doubts.setdefault(
-                line.who, f"{line.who} printed an assertion that cannot be read: {line.what[:TEXT_MAX]}"
-            )
-        elif (assertion := record.to_assertion()).is_broken and len(findings) < FINDINGS_MAX:
-            sentence = f'{line.who} has broken the assertion {assertion.kind} "{assertion.message}"'
-            if assertion.location:
-                sentence += f" at {assertion.location}"
-            if record.details:
-                sentence += f": {json.dumps(record.details)[:TEXT_MAX]}"
-            findings.setdefault(
-                assertion.message, Finding("assertion", sentence, line.at, subject=assertion.message)
-            )
-    for line in lines:
-        if _NO_OUTPUT.search(line.what):
-            doubts[line.who] = (
-                f"the Antithesis SDK in {line.who} cannot write its assertions: "
+            if line.who not in unreadable:
+                unreadable.add(line.who)
+                yield claim.unchecked(
+                    f"{line.who} printed an assertion that cannot be read: {line.what[:TEXT_MAX]}"
+                )
+        elif (assertion := record.to_assertion()).is_broken:
+            messages = broken[line.who]
+            if assertion.message not in messages and len(messages) < FINDINGS_MAX:
+                messages.add(assertion.message)
+                yield claim.violated(_finding(line, record))
+    for name in users:
+        gaps = (f"assertions may be missing, because {gap}" for gap in run.output.log_gaps_of([name]))
+        yield Claim(ASSERTIONS_HOLD, name).judged(Verdict(undecided=tuple(gaps)))
+    yield from _outcomes_of_silent_containers(run, users)
+
+
+def _finding(line: Line, record: _AssertionRecord) -> Finding:
+    assertion = record.to_assertion()
+    sentence = f'{line.who} has broken the assertion {assertion.kind} "{assertion.message}"'
+    if assertion.location:
+        sentence += f" at {assertion.location}"
+    if record.details:
+        sentence += f": {json.dumps(record.details)[:TEXT_MAX]}"
+    return Finding("assertion", sentence, line.at, subject=assertion.message)
+
+
+def _outcomes_of_silent_containers(run: RunObservations, users: Collection[str]) -> Iterator[CheckOutcome]:
+    """Yield an outcome for each container that names a file for the SDK, but has printed no record."""
+    for program in run.output.programs:
+        name, file = program.container, program.assertion_file
+        if not file or name in users:
+            continue
+        if _LOG_STREAM.fullmatch(file):
+            reason = (
+                f"the Antithesis SDK in {name} wrote nothing to {file}, and may be unable to open it: "
                 "give it a file, and print that with `tail -F` (docs/search.md)"
             )
-    if users := {line.who for line in lines if '"antithesis_' in line.what}:
-        for gap in run.output.log_gaps_of(users):
-            doubts.setdefault(gap.container, f"assertions may be missing, because {gap}")
-    for name, placed in run.docker.containers.items():
-        file = placed.spec.environment.get(OUTPUT_VARIABLE)
-        if file and not _LOG_STREAM.fullmatch(file) and name not in users:
-            doubts[name] = (
+        else:
+            reason = (
                 f"{name} writes its assertions to {file}, and its log shows none: "
                 "print that file with `tail -F` (docs/search.md)"
             )
-    return Verdict(tuple(findings.values()), tuple(doubts.values()))
+        yield Claim(ASSERTIONS_HOLD, name).unchecked(reason)
 
 
 def assertions_in_output(output: ContainerOutput) -> tuple[Assertion, ...]:

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from shoal.judge.verdict import Verdict
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.observers.expectations import ExpectStepChecker
 from shoal.scenario.observers.invariant_runner import InvariantRunner
 from shoal.scenario.observers.parties import FailureCauseClassifier
 from shoal.scenario.observers.watches import WatchRecorder
 from shoal.scenario.results.fault_effects import FaultEffect
+from shoal.scenario.results.outcomes import CheckOutcome
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.results.workload_result import WorkloadResult
 from shoal.scenario.schema.model import Scenario
@@ -44,17 +44,17 @@ class RunObservations:
     watches: WatchRecorder
     invariants: InvariantRunner
     expectations: ExpectStepChecker
-    automatic: Verdict
+    automatic: Sequence[CheckOutcome]
     """What the automatic checks have found."""
     unread: Sequence[WorkloadResult]
     """The failed workloads of a script whose findings the script has not read."""
 
 
 class CheckResult(NamedTuple):
-    """The verdict of a check, with the histories that it has judged, for the report."""
+    """The outcomes of a check, with the histories that it has judged, for the report."""
 
-    verdict: Verdict
+    outcomes: Sequence[CheckOutcome]
     histories: Sequence[WorkloadResult] = ()
 
 
-Check = Callable[[RunObservations], Verdict | CheckResult]
+Check = Callable[[RunObservations], Iterable[CheckOutcome] | CheckResult]

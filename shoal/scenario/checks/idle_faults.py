@@ -6,17 +6,19 @@ Each fault written in the timeline must affect something. Of the random faults t
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Protocol
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.evidence import RunObservations
-from shoal.scenario.results.fault_effects import counted
+from shoal.scenario.results.fault_effects import FaultEffect, counted
+from shoal.scenario.results.outcomes import HAS_EFFECT, CheckOutcome, Claim
 from shoal.scenario.schema.model import WRITE, WaitStep
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 
 REASONS_MAX = 10
 """How many faults are given as reasons why a run is undecided."""
+RANDOM_FAULTS_ACT = Claim(HAS_EFFECT, "the random faults")
 
 
 class FaultEffectProtocol(Protocol):
@@ -35,28 +37,40 @@ class FaultEffectProtocol(Protocol):
         """The reason why the fault affected nothing, or "" if it had an effect."""
 
 
-def check_faults_had_effect(run: RunObservations) -> Verdict:
-    """Return an undecided verdict if a fault of the timeline had no effect, or if no random fault had any."""
-    variant = (
-        run.scenario
-        if isinstance(run.scenario, ScenarioWithChangedFaults)
-        else ScenarioWithChangedFaults.from_scenario(run.scenario)
-    )
-    reasons = [
-        f'"{fault.what}" at {fault.at:.1f} s touched nothing: {fault.idle}'
-        for fault in run.faults
-        if fault.idle and (fault.is_over or not run.is_cut)
-        if not (fault.is_drawn or fault.unreached or fault.id in variant.cut_short)
-    ]
-    if not run.is_cut and variant.drawn is not None and not variant.is_fork:
+def check_faults_had_effect(run: RunObservations) -> Iterator[CheckOutcome]:
+    """Yield an outcome for each fault of the timeline, and one outcome for all random faults together."""
+    variant = ScenarioWithChangedFaults.from_scenario(run.scenario)
+    idle_count = 0
+    for fault in run.faults:
+        if fault.is_drawn or fault.unreached or (run.is_cut and not fault.is_over):
+            continue
+        claim = _claim_about(fault)
+        if not fault.idle:
+            yield claim.held(str(fault))
+        elif fault.id in variant.cut_short:
+            yield claim.waived("the fork", f"{claim.subject} was ended before it touched anything")
+        else:
+            idle_count += 1
+            if idle_count <= REASONS_MAX:
+                yield claim.unchecked(f"{claim.subject} touched nothing: {fault.idle}")
+    if idle_count > REASONS_MAX:
+        more = counted(idle_count - REASONS_MAX, "more fault")
+        yield Claim(HAS_EFFECT, more).unchecked(f"the same holds for {more}")
+    if run.is_cut:
+        return
+    if variant.drawn is not None and not variant.is_fork:
         drawn = [fault for fault in run.faults if fault.is_drawn]
         if drawn or not variant.drawn:
-            reasons += check_random_faults_had_effect(
-                drawn, "chaos", "make `every` shorter, or `until` later"
-            ).undecided
-    if not run.is_cut and _has_no_successful_request(run, variant):
-        reasons.append("no request has ever succeeded, so no fault met a working system: check `traffic`")
-    return _undecided_verdict(reasons)
+            remedy = "make `every` shorter, or `until` later"
+            yield RANDOM_FAULTS_ACT.judged(check_random_faults_had_effect(drawn, "chaos", remedy))
+    if _has_no_successful_request(run, variant):
+        yield Claim(HAS_EFFECT, "all faults").unchecked(
+            "no request has ever succeeded, so no fault met a working system: check `traffic`"
+        )
+
+
+def _claim_about(fault: FaultEffect) -> Claim:
+    return Claim(HAS_EFFECT, f'"{fault.what}" at {fault.at:.1f} s')
 
 
 def _has_no_successful_request(run: RunObservations, variant: ScenarioWithChangedFaults) -> bool:
@@ -75,29 +89,22 @@ def check_random_faults_had_effect(drawn: Sequence[FaultEffectProtocol], source:
     shown if no fault was generated at all.
     """
     if not drawn:
-        return _undecided_verdict([f"{source} drew no fault with this seed: {remedy}"])
+        return Verdict(undecided=(f"{source} drew no fault with this seed: {remedy}",))
     if any(fault.matched for fault in drawn):
         return Verdict()
     first = drawn[0]
-    return _undecided_verdict(
-        [f'no fault of {source} touched anything; the first is "{first.what}": {first.idle}']
-    )
+    reason = f'no fault of {source} touched anything; the first is "{first.what}": {first.idle}'
+    return Verdict(undecided=(reason,))
 
 
-def check_unsupported_faults(run: RunObservations) -> Verdict:
-    """Return an undecided verdict if the engine could not apply a fault, or a fault's effect is unknown."""
-    reasons = [
-        f'"{fault.what}" cannot act here: {fault.unreached}' for fault in run.faults if fault.unreached
-    ]
+def check_unsupported_faults(run: RunObservations) -> Iterator[CheckOutcome]:
+    """Yield the outcomes of the faults that the engine could not apply, or whose effect is unknown."""
+    for fault in run.faults:
+        if fault.unreached:
+            yield _claim_about(fault).unchecked(f'"{fault.what}" cannot act here: {fault.unreached}')
     if dropped := sum(fault.dropped_before for fault in run.faults):
-        reasons.append(
-            f"the counts of the first {counted(dropped, 'fault')} were dropped, because a run keeps only "
+        first = f"the first {counted(dropped, 'fault')}"
+        yield Claim(HAS_EFFECT, first).unchecked(
+            f"the counts of {first} were dropped, because a run keeps only "
             f"{len(run.faults):,}: split it into shorter runs"
         )
-    return _undecided_verdict([*dict.fromkeys(reasons)])
-
-
-def _undecided_verdict(reasons: list[str]) -> Verdict:
-    if len(reasons) > REASONS_MAX:
-        reasons[REASONS_MAX:] = [f"the same holds for {counted(len(reasons) - REASONS_MAX, 'more fault')}"]
-    return Verdict(undecided=tuple(reasons))

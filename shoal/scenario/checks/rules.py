@@ -20,6 +20,7 @@ from shoal.scenario.checks.at_risk import with_write_counts_around_faults
 from shoal.scenario.checks.evidence import CheckResult, RunObservations
 from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.models.table import MODELS
+from shoal.scenario.results.outcomes import Claim
 from shoal.scenario.results.workload_result import (
     OperationResult,
     WorkloadResult,
@@ -47,7 +48,7 @@ def check_output_rules(run: RunObservations) -> CheckResult:
 
     Each rule contributes at most one finding, or else the reasons why it could not be decided.
     """
-    whole, histories = Verdict(), []
+    outcomes, histories = [], []
     for rule in run.scenario.judge:
         judged, history = check_output_against_rule(
             rule, run.output, run.now, 0.0 if run.is_simulated else LATE_S
@@ -61,8 +62,9 @@ def check_output_rules(run: RunObservations) -> CheckResult:
                     with_write_counts_around_faults(shown, run.faults, ends)
                 )
             )
-        whole += shown.verdict if history else run.parties.attribute_blame(judged.verdict)
-    return CheckResult(whole, histories)
+        verdict = shown.verdict if history else run.parties.attribute_blame(judged.verdict)
+        outcomes.append(Claim("rule holds", describe_rule(rule)).judged(verdict))
+    return CheckResult(outcomes, histories)
 
 
 def check_output_against_rule(

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Sequence
 
-from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.evidence import RunObservations
+from shoal.scenario.results.outcomes import RUN_IS_COMPLETE, CheckOutcome, Claim, verdict_of
 from shoal.scenario.schema import model
 from shoal.scenario.schema.containers import ContainerOrServiceSpec as Spec
 from shoal.scenario.schema.services import ScenarioService
@@ -16,39 +16,47 @@ from shoal.scenario.worlds.transcript import ContainerOutput, MainProcessSummary
 SIMPLE_NAME = re.compile(r"(?!node-\d+$)[A-Za-z][\w-]*")
 """Matches a plain container or service name: not an address, a URL, a host, or a name with a domain."""
 ERRORS_MAX = 20
+HAS_STARTED = "has started"
 
 
-def check_programs_started(run: RunObservations) -> Verdict:
-    """Return an undecided verdict if a container that the scenario tests or refers to never started."""
+def check_programs_started(run: RunObservations) -> Iterator[CheckOutcome]:
+    """Yield an outcome for each container or service that the scenario tests or refers to."""
     if run.is_cut:  # later steps have started nothing
-        return Verdict()
+        return
     scenario, printed = run.scenario, run.output
-    ran = {*run.docker.containers, *(program.container for program in printed.programs)}
-    missing = [
-        f"{part} names {name}, which never ran"
-        for part, name in _referenced_containers(scenario)
-        if name not in ran
-    ]
-    specs = dict(_program_specs(scenario))
     tested = _names_under_test(scenario, printed) - {*run.seen_exits}
-    tested -= {finding.subject for finding in run.automatic.findings}
-    services = {program.service for program in printed.programs}
-    missing += [
-        f"no task of the service {name} ever ran"
-        for name, spec in specs.items()
-        if isinstance(spec, ScenarioService) and spec.replicas != 0 and name in tested - services
-    ]
-    if scenario.judge and not printed.programs:
-        missing.append("the rules of judge have nothing to judge: no container ever ran")
-    if run.docker.knows_all and not scenario.compose:  # else there are further names
-        missing += _describe_unknown_request_targets(scenario, printed)
+    tested -= {finding.subject for finding in verdict_of(run.automatic).findings}
+    gaps = [str(gap) for gap in printed.gaps if not gap.container]
+    for name, reason in _missing_programs(run, tested):
+        yield Claim(HAS_STARTED, name).unchecked(*(gaps or [reason]))  # with a gap, nobody knows what ran
+    yield from _outcomes_of_starts(printed.programs, tested)
     has_no_time = not (scenario.timeline or scenario.lasts)
     can_break = any(rule.model or rule.at_most is not None for rule in scenario.judge)
     if can_break and has_no_time and any(program.is_running for program in printed.programs):
-        missing.append("the scenario ends at once, while its programs still run: give it steps, or `lasts`")
-    if any(not gap.container for gap in printed.gaps):  # then nobody knows what ran
-        missing = [str(gap) for gap in printed.gaps if missing and not gap.container]
-    return Verdict(undecided=(*dict.fromkeys(missing), *_failed_starts(printed.programs, tested)))
+        yield RUN_IS_COMPLETE.unchecked(
+            "the scenario ends at once, while its programs still run: give it steps, or `lasts`"
+        )
+
+
+def _missing_programs(run: RunObservations, tested: set[str]) -> Iterator[tuple[str, str]]:
+    """Yield (name, message) for each container or service that the scenario needs, and that never ran."""
+    scenario, printed = run.scenario, run.output
+    ran = {*run.docker.containers, *(program.container for program in printed.programs)}
+    for part, name in _referenced_containers(scenario):
+        if name not in ran:
+            yield name, f"{part} names {name}, which never ran"
+    services = {program.service for program in printed.programs}
+    for name, spec in dict(_program_specs(scenario)).items():
+        if isinstance(spec, ScenarioService) and spec.replicas != 0 and name in tested - services:
+            yield name, f"no task of the service {name} ever ran"
+    if scenario.judge and not printed.programs:
+        yield "any container", "the rules of judge have nothing to judge: no container ever ran"
+    if run.docker.knows_all and not scenario.compose:  # else there are further names
+        for name in _unknown_request_targets(scenario, printed):
+            yield (
+                name,
+                f'no container, service or alias has the name "{name}": correct it, or write an address',
+            )
 
 
 def describe_error_exits(scenario: model.Scenario, printed: ContainerOutput) -> tuple[str, ...]:
@@ -84,8 +92,8 @@ def _names_under_test(scenario: model.Scenario, printed: ContainerOutput) -> set
     return tested
 
 
-def _describe_unknown_request_targets(scenario: model.Scenario, printed: ContainerOutput) -> Iterator[str]:
-    """Yield a message for each request target that names no container, service or alias.
+def _unknown_request_targets(scenario: model.Scenario, printed: ContainerOutput) -> Iterator[str]:
+    """Yield each request target that names no container, service or alias.
 
     Only requests that are allowed to fail are checked, because a typo in their target would go unnoticed.
     """
@@ -99,22 +107,23 @@ def _describe_unknown_request_targets(scenario: model.Scenario, printed: Contain
     targets = [step.to for step in steps if isinstance(step, model.ExpectStep) and step.reachable is False]
     for name in (*targets, *(traffic.to for traffic in scenario.traffic if traffic.may_lose is None)):
         if SIMPLE_NAME.fullmatch(name) and name.lower() not in map(str.lower, known):
-            yield f'no container, service or alias has the name "{name}": correct it, or write an address'
+            yield name
 
 
-def _failed_starts(programs: Sequence[MainProcessSummary], names: Collection[str]) -> Iterator[str]:
-    """Yield a message for each container or service in ``names`` that failed to start, or was aborted."""
-    for program in programs:
-        if program.aborted and (program.service or program.container) in names:
-            yield (
-                f"the simulation could not run the program of {program.container} to its end: "
-                f"{program.aborted}"
-            )
+def _outcomes_of_starts(
+    programs: Sequence[MainProcessSummary], names: Collection[str]
+) -> Iterator[CheckOutcome]:
+    """Yield whether each container or service in ``names`` has got beyond its start."""
     working = {program.service or program.container for program in programs if not program.failed_start}
     failed = {program.service or program.container: program.failed_start for program in programs}
     for name, reason in failed.items():
-        if name in names and name not in working:
-            yield f"the program of {name} never started: {reason}"
+        if name in names:
+            claim = Claim(HAS_STARTED, name)
+            yield (
+                claim.held()
+                if name in working
+                else claim.unchecked(f"the program of {name} never started: {reason}")
+            )
 
 
 def _referenced_containers(scenario: model.Scenario) -> Iterator[tuple[str, str]]:

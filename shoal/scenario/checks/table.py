@@ -1,33 +1,45 @@
 """Lists and runs the checks at the end of a run. To add a check, add its function to CHECKS.
 
-A run's verdict combines their verdicts with the failures that were recorded during the run, such as a failed
-step or request, a violated invariant, a failed recovery, or a crash of Shoal itself.
+A check gives each of its subjects an outcome. These are merged with the failures that the run has logged on
+its way (play/log.py), such as a failed step or request, or a violated invariant.
 """
 
 from __future__ import annotations
 
-from shoal.judge.verdict import Verdict
+from collections.abc import Iterator
+
 from shoal.scenario.checks.assertions import check_assertions
 from shoal.scenario.checks.evidence import Check, CheckResult, RunObservations
 from shoal.scenario.checks.idle_faults import check_faults_had_effect, check_unsupported_faults
 from shoal.scenario.checks.rules import check_output_rules
 from shoal.scenario.checks.started import check_programs_started
+from shoal.scenario.checks.steps import check_steps
 from shoal.scenario.checks.traffic_limits import check_traffic_limits
 from shoal.scenario.checks.workloads import check_workloads
+from shoal.scenario.results.outcomes import SHOAL_IS_SOUND, CheckOutcome
 from shoal.scenario.results.workload_result import WorkloadResult
 
+
+def check_invariants(run: RunObservations) -> Iterator[CheckOutcome]:
+    """Yield the outcomes of the swarm's invariants.
+
+    Beside a user's program, the invariants that the scenario does not name count as one check of Shoal.
+    """
+    for outcome in () if run.is_cut else run.invariants.outcomes(run.scenario.invariants):
+        is_subject = not run.parties.tests_programs or outcome.subject in run.scenario.invariants
+        yield outcome if is_subject else SHOAL_IS_SOUND.judged(outcome.verdict)
+
+
 CHECKS: tuple[Check, ...] = (
-    lambda run: run.expectations.verdict(),
-    lambda run: (
-        run.invariants.verdict_for_unchecked_invariants(run.scenario.invariants)
-        if not run.is_cut
-        else Verdict()
-    ),
-    lambda run: Verdict(undecided=tuple(f"{lapse}: {lapse.remedy}" for lapse in run.parties.lapses.values())),
+    check_steps,
+    check_invariants,
+    lambda run: [
+        SHOAL_IS_SOUND.unchecked(f"{lapse}: {lapse.remedy}") for lapse in run.parties.lapses.values()
+    ],
     check_unsupported_faults,
     check_faults_had_effect,
     check_programs_started,
-    lambda run: run.watches.verdict() if not run.is_cut else Verdict(),
+    lambda run: run.watches.outcomes() if not run.is_cut else (),
     check_traffic_limits,
     check_workloads,
     check_output_rules,
@@ -37,14 +49,14 @@ CHECKS: tuple[Check, ...] = (
 
 
 def run_checks(evidence: RunObservations, leave_out: Check | None = None) -> CheckResult:
-    """Run all checks except ``leave_out``, and return their combined verdict."""
-    verdict, histories = Verdict(), list[WorkloadResult]()
+    """Run all checks except ``leave_out``, and return their outcomes."""
+    outcomes, histories = list[CheckOutcome](), list[WorkloadResult]()
     for check in CHECKS:
         if check is leave_out:
             continue
         result = check(evidence)
         if isinstance(result, CheckResult):
             histories += result.histories
-            result = result.verdict
-        verdict += result
-    return CheckResult(verdict, histories)
+            result = result.outcomes
+        outcomes += result
+    return CheckResult(outcomes, histories)

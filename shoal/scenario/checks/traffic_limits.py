@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from fractions import Fraction
 
 from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.evidence import RunObservations
 from shoal.scenario.observers.parties import FailureCauseClassifier
+from shoal.scenario.results.outcomes import KEEPS_LIMITS, CheckOutcome, Claim
 from shoal.scenario.results.traffic_figures import Sample, format_latency, format_percentage, percentile
 from shoal.scenario.workload.traffic import (
     SAMPLES_MAX,
@@ -19,11 +20,16 @@ from shoal.scenario.workload.traffic import (
 from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 
 
-def check_traffic_limits(run: RunObservations) -> Verdict:
-    """Return a verdict on whether each finished `traffic` entry met its error rate and latency limits."""
-    return sum(
-        (judge_error_rate_and_latency(traffic, run.parties) for traffic in run.traffic.finished), Verdict()
-    )
+def check_traffic_limits(run: RunObservations) -> Iterator[CheckOutcome]:
+    """Yield an outcome for each finished `traffic` entry that has `may_lose` or `latency`."""
+    for traffic in run.traffic.finished:
+        spec, verdict = traffic.spec, Verdict()
+        # The run has logged it at once if more requests failed than a fixed number allows.
+        if isinstance(spec.may_lose, int) and traffic.lost <= spec.may_lose < traffic.lost + traffic.unsent:
+            verdict = Verdict(undecided=(describe_unsent_requests(spec.name, traffic.unsent),))
+        if isinstance(spec.may_lose, str) or spec.latency:
+            verdict += judge_error_rate_and_latency(traffic, run.parties)
+        yield Claim(KEEPS_LIMITS, spec.name).judged(verdict)
 
 
 def judge_error_rate_and_latency(traffic: FinishedTrafficSamples, parties: FailureCauseClassifier) -> Verdict:

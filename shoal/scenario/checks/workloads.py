@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from shoal.judge.verdict import Verdict
 from shoal.scenario.checks.at_risk import with_write_counts_around_faults
 from shoal.scenario.checks.evidence import CheckResult, RunObservations
+from shoal.scenario.results.outcomes import Claim
+
+HISTORY_IS_RIGHT = "history is right"
 
 
 def check_workloads(run: RunObservations) -> CheckResult:
-    """Return the combined verdict and the results of a run's workloads.
+    """Return the outcomes and the results of a run's workloads.
 
     A failed workload is left out if the user's script has read its findings, and so handles them itself.
     """
@@ -21,7 +23,16 @@ def check_workloads(run: RunObservations) -> CheckResult:
                 )
             )
         elif not workload.is_finished:
-            unfinished.append(f"the workload {workload.spec.name} is not judged: call its finish()")
-    return CheckResult(
-        sum((result.verdict for result in results), Verdict(undecided=tuple(unfinished))), results
-    )
+            reason = f"the workload {workload.spec.name} is not judged: call its finish()"
+            unfinished.append(Claim(HISTORY_IS_RIGHT, workload.spec.name).unchecked(reason))
+    judged = [
+        Claim(HISTORY_IS_RIGHT, result.name).judged(result.verdict, result.sentence) for result in results
+    ]
+    waived = [
+        Claim("replicas agree", workload.recording_so_far.name).waived(
+            "`may_differ`", f"the replicas of {workload.recording_so_far.name} were not compared"
+        )
+        for workload in run.traffic.workloads
+        if workload.spec.may_differ
+    ]
+    return CheckResult([*unfinished, *judged, *waived], results)

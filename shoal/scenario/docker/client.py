@@ -26,8 +26,6 @@ class DockerClient(ContainerCommandRunner):
         super().__init__(testbed)
         self.ended_nodes: set[str] = set()
         """The nodes that were killed or restarted."""
-        self.stopped: set[str] = set()
-        """The containers that this client has stopped or killed, and not started again."""
         self.knows_all = True
         """Whether only this client has changed the swarm. If not, it cannot know what should be running."""
 
@@ -112,7 +110,6 @@ class DockerClient(ContainerCommandRunner):
             outcome = await self._testbed.request(spec.on, "POST", f"/containers/{quote(name)}/start")
         if ok(outcome):
             self.containers[name] = TrackedContainer(spec.on, spec, list(spec.joined_networks))
-            self.stopped.discard(name)
         return outcome
 
     async def change_state(self, name: str, verb: Verb) -> Outcome:
@@ -124,10 +121,6 @@ class DockerClient(ContainerCommandRunner):
         outcome = await self.send_container_request(name, "POST", f"/{PATHS.get(verb, verb)}")
         if not is_success_or_unchanged(outcome) and verb not in ("stop", "unpause"):
             placed.expected = was_expected
-        if verb in ("kill", "stop") and is_success_or_unchanged(outcome):
-            self.stopped.add(name)
-        elif verb in ("start", "restart", "crash"):
-            self.stopped.discard(name)
         return outcome
 
     async def recreate_container(self, name: str) -> Outcome:

@@ -65,6 +65,8 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
         variant = replace(
             variant, lasts=Seconds(max(lasts, planned_duration_of(variant))), choices=tuple(choices)
         )
+        if scenario.may_panic is None:  # its faults never pause, so they would explain every panic
+            variant = replace(variant, may_panic=False)
         variant = with_random_workload_options(variant, random.Random(f"{seed}/workloads"))
     return with_one_target_per_step(variant, seed)
 

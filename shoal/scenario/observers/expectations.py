@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from shoal.judge.verdict import Verdict
 from shoal.node.model.address import format_ip, parse_ip
 from shoal.node.model.network import address_family_of
 from shoal.scenario.docker.client import DockerClient
@@ -13,6 +12,8 @@ from shoal.scenario.docker.commands import last_line
 from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.observers.recovery import MAY_NOT_PING, SwarmConvergenceCheck
+from shoal.scenario.results.outcomes import STEP_SUCCEEDS, CheckOutcome, Claim
+from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.model import ExpectStep
 from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed, command_failure
@@ -32,11 +33,8 @@ class ExpectStepChecker:
         self._testbed = testbed
         self._docker = docker
         self._swarm = SwarmClient(testbed, docker.living)
-        self._undecided: dict[str, None] = {}
-
-    def verdict(self) -> Verdict:
-        """Return a verdict with the expectations that could not be decided so far."""
-        return Verdict(undecided=tuple(self._undecided))
+        self.unchecked: dict[str, CheckOutcome] = {}
+        """The expectations that could not be decided, by the reason."""
 
     async def check(self, step: ExpectStep) -> None:
         """Check an `expect` step, retrying for up to ``step.within`` seconds. Raises StepFailed if unmet."""
@@ -158,7 +156,8 @@ class ExpectStepChecker:
         for node in self._testbed.node_names():
             if node in self._docker.ended_nodes or node not in snapshot.nodes:
                 lost = f"{node} was down or did not answer, so its counts are missing"
-                self._undecided[f"no_drops at {step.at:g} s: {lost}"] = None
+                reason = f"no_drops at {step.at:g} s: {lost}"
+                self.unchecked[reason] = Claim(STEP_SUCCEEDS, describe_step(step)).unchecked(reason)
 
 
 def count_drops(snapshot: SwarmSnapshot) -> dict[str, int]:

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import islice
 
-from shoal.judge.verdict import Finding, Verdict
+from shoal.judge.verdict import Finding
 from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.scenario.invariants.invariant import Invariant
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
+from shoal.scenario.results.outcomes import INVARIANT_HOLDS, CheckOutcome, Claim
 from shoal.scenario.worlds.exchanges import NodeRequestLog, NodeRequestRecord, store_operation_of
 from shoal.scenario.worlds.packets import PacketLog
 from shoal.scenario.worlds.testbed import Testbed
@@ -131,26 +132,30 @@ class InvariantRunner:
     def on_node_request_before_scenario(self, exchange: NodeRequestRecord, at: float) -> None:
         self.exchanges.record_request(exchange, at)
 
-    def verdict_for_unchecked_invariants(self, required: Collection[str] = ()) -> Verdict:
-        """Return an undecided verdict if an invariant could not be fully checked.
+    def outcomes(self, required: Collection[str] = ()) -> Iterator[CheckOutcome]:
+        """Yield whether each invariant was fully checked. Violations were reported when they happened.
 
-        Some invariants need to see every frame or store transaction, which not every run provides. That
-        counts as a reason only for the invariants named in ``required``.
+        Some invariants need to see every frame or store transaction, which not every run provides. Such an
+        invariant is then no subject, unless it is named in ``required``.
         """
-        undecided = [
-            f'the invariant "{invariant.name}" gave up: {reason}'
-            for invariant in self.invariants
-            for reason in islice(invariant.undecided_reasons(), REASONS_MAX)
-        ]
-        if self.invariants and not self.snapshots:
-            undecided.append("no invariant was checked: the store never gave a consistent snapshot")
-        undecided += [
-            f'the invariant "{invariant.name}" needs frames or transactions: it can be checked only in a '
-            "simulation, and not in a lab"
-            for invariant in self.invariants
-            if not self.has_events and invariant.name in required and needs_frames_or_transactions(invariant)
-        ]
-        return Verdict(undecided=tuple(undecided))
+        for invariant in self.invariants:
+            name = invariant.name
+            reasons = [
+                f'the invariant "{name}" gave up: {reason}'
+                for reason in islice(invariant.undecided_reasons(), REASONS_MAX)
+            ]
+            if not self.snapshots:
+                reasons.append("no invariant was checked: the store never gave a consistent snapshot")
+            lacks_events = not self.has_events and needs_frames_or_transactions(invariant)
+            if lacks_events and name in required:
+                reasons.append(
+                    f'the invariant "{name}" needs frames or transactions: it can be checked only in a '
+                    "simulation, and not in a lab"
+                )
+            if reasons:
+                yield Claim(INVARIANT_HOLDS, name).unchecked(*reasons)
+            elif not lacks_events:
+                yield Claim(INVARIANT_HOLDS, name).held()
 
     def _report_violations(self, violations: Iterable[Finding]) -> None:
         for violation in violations:

@@ -7,12 +7,13 @@ becomes a reason why the run is undecided.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 
 from msgspec.structs import replace
 
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
+from shoal.scenario.results.outcomes import CheckOutcome
 from shoal.scenario.results.workload_result import WorkloadResult
 
 RECENT_S = 15.0
@@ -94,13 +95,10 @@ class FailureCauseClassifier:
         """Return whether Shoal or the machine has stalled or been slow after this time."""
         return any(trouble.ended >= since for trouble in self.troubles)
 
-    def attribute_blame(
-        self, verdict: Verdict, *, is_history: bool = False, is_certain: bool = False
-    ) -> Verdict:
+    def attribute_blame(self, verdict: Verdict, *, is_history: bool = False) -> Verdict:
         """Return the verdict with findings downgraded to undecided if Shoal or the machine may be at fault.
 
-        Set ``is_history`` for findings that mere slowness cannot cause, such as a lost write. Set
-        ``is_certain`` if not even a long stall can cause them, as with a repeated identical crash.
+        Set ``is_history`` for findings that mere slowness cannot cause, such as a lost write.
         """
         bugs = (
             finding.at
@@ -111,9 +109,16 @@ class FailureCauseClassifier:
             finding.subject == SWARM and self._is_bug_of_shoal(finding) for finding in verdict.findings
         )
         self._first_bug = min((self._first_bug, *bugs))
-        return discount_findings(
-            verdict, lambda finding: self._discount(finding, is_history=is_history, is_certain=is_certain)
-        )
+        return discount_findings(verdict, lambda finding: self._discount(finding, is_history=is_history))
+
+    def attribute_outcomes(
+        self, outcomes: Iterable[CheckOutcome], *, is_history: bool = False
+    ) -> list[CheckOutcome]:
+        """Return the outcomes, with a violation made unchecked if Shoal or the machine may be at fault."""
+        return [
+            outcome.with_verdict(self.attribute_blame(outcome.verdict, is_history=is_history))
+            for outcome in outcomes
+        ]
 
     def attribute_workload_blame(self, result: WorkloadResult) -> WorkloadResult:
         """Return a workload's result, made undecided if a failure of Shoal or the machine may explain it."""
@@ -130,12 +135,12 @@ class FailureCauseClassifier:
             finding.kind == "crash" or (finding.kind, finding.subject) == ("recovery", SWARM)
         )
 
-    def _discount(self, finding: Finding, *, is_history: bool, is_certain: bool) -> DiscountedFinding | None:
+    def _discount(self, finding: Finding, *, is_history: bool) -> DiscountedFinding | None:
         """Return the finding as discounted if Shoal or the machine may have caused it; otherwise None."""
         if finding.is_unknown:
             return DiscountedFinding(finding, "", finding.sentence)
         # No delay excuses a crash or a broken invariant: their grace periods leave troubles out.
-        is_certain |= finding.is_certain or finding.kind in ("crash", "invariant")
+        is_certain = finding.is_certain or finding.kind in ("crash", "invariant")
         is_timeless = is_history and finding.kind != "recovery"
         for trouble in self.troubles:
             if not is_certain and trouble.may_explain_finding_at(finding.at, is_history=is_timeless):

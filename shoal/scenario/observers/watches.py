@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 from msgspec.structs import replace
 
 from shoal.judge.printed import compile_pattern
-from shoal.judge.verdict import Undecided, Verdict
+from shoal.judge.verdict import Undecided
 from shoal.machine import timeouts
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.observers.leaders import describe_split_brain, roles_allowing_only_one_holder
+from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.results.result import WatchAnswer
 from shoal.scenario.schema.background import ScenarioWatch
 from shoal.scenario.schema.model import WaitStep
@@ -67,17 +68,18 @@ class WatchRecorder:
         for container in spec.containers:
             tasks.start(self._poll_watch(name, container), f"watch {name} in {container}")
 
-    def verdict(self) -> Verdict:
-        """Return an undecided verdict if the results of any watched command are incomplete.
-
-        That is the case if a container never answered, or if recording stopped after too many changes.
-        """
-        stopped = (
-            f"watch {name} stopped at {at:.1f} s, after {ANSWERS_MAX:,} changes of its answers: "
-            "make its every longer, or give it a pattern"
-            for name, at in self._stopped.items()
-        )
-        return Verdict(undecided=(*(f"{what}: {why}" for what, why in self._unanswered.items()), *stopped))
+    def outcomes(self) -> Iterator[CheckOutcome]:
+        """Yield for each watch whether all its containers have answered, and all answers were recorded."""
+        for name, spec in self.specs.items():
+            keys = (_no_answer_message(name, container) for container in spec.containers)
+            reasons = [f"{key}: {self._unanswered[key]}" for key in keys if key in self._unanswered]
+            if name in self._stopped:
+                reasons.append(
+                    f"watch {name} stopped at {self._stopped[name]:.1f} s, after {ANSWERS_MAX:,} "
+                    "changes of its answers: make its every longer, or give it a pattern"
+                )
+            claim = Claim("gets answers", f"watch {name}")
+            yield claim.unchecked(*reasons) if reasons else claim.held()
 
     async def describe_competing_leaders(self) -> str:
         """Run the watches again, and describe any containers that claim to be the leader at the same time.

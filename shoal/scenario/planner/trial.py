@@ -244,9 +244,8 @@ class FaultExperimentTrial:
         if self.is_brief and not (has_passed or is_down):
             return
         left_s = max(PAUSE_S, self._recovery_limit_s - (timeouts.now() - began))
-        run.scenario = replace(run.scenario, settle=Seconds(left_s))
         checks_began = stage.now()
-        await run.end_faults_and_check()
+        await run.end_faults_and_check(left_s)
         self._own_s += stage.now() - checks_began
         if has_passed:
             return

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from shoal.judge.verdict import Verdict
 from shoal.node.tasks import TaskScope
+from shoal.scenario.results.outcomes import STEP_SUCCEEDS, CheckOutcome, Claim
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
 
@@ -42,7 +42,9 @@ class BackgroundStepRunner:
         if self._running:
             await asyncio.wait(list(self._running))
 
-    def verdict_for_unfinished_steps(self) -> Verdict:
-        """Return an undecided verdict if a background step is still running."""
+    def outcomes_of_unfinished_steps(self) -> list[CheckOutcome]:
+        """Return the outcomes of the background steps that are still running."""
         running = [describe_step(step) for task, step in self._running.items() if not task.done()]
-        return Verdict(undecided=tuple(f'"{what}" has not ended: call finish()' for what in running))
+        return [
+            Claim(STEP_SUCCEEDS, what).unchecked(f'"{what}" has not ended: call finish()') for what in running
+        ]

@@ -3,12 +3,24 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from shoal.judge.verdict import Finding, Line, ScenarioKind, Verdict
 from shoal.scenario.observers.invariant_runner import InvariantRunner
 from shoal.scenario.observers.parties import FailureCauseClassifier
+from shoal.scenario.results.outcomes import (
+    INVARIANT_HOLDS,
+    KEEPS_LIMITS,
+    RUN_IS_COMPLETE,
+    SHOAL_IS_SOUND,
+    STEP_SUCCEEDS,
+    SWARM_RECOVERS,
+    CheckOutcome,
+    Claim,
+    merge_outcomes,
+    verdict_of,
+)
 from shoal.scenario.results.result import FAILED, UNDECIDED, StepResult
 from shoal.scenario.schema.model import AnyStep
 from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
@@ -37,8 +49,8 @@ class RunLog:
         self.steps: dict[int, tuple[AnyStep, StepResult]] = {}
         self.outputs: deque[Line] = deque(maxlen=KEPT_MAX)
         """What failed commands printed."""
-        self._verdicts: dict[int | None, Verdict] = {}
-        """The verdicts so far, by step number. The key None holds those that belong to no step."""
+        self._outcomes: dict[int | None, tuple[CheckOutcome, ...]] = {}
+        """The outcomes so far, by step number. The key None holds those that belong to no step."""
         self._excused: set[int] = set()
         """The steps whose failure was raised as an exception in a script, and so does not fail the run."""
         self._checked = Verdict()
@@ -54,18 +66,21 @@ class RunLog:
             self._excused.discard(oldest := next(iter(self.steps)))
             del self.steps[oldest]
             reason = f"a run keeps only its last {KEPT_MAX:,} steps: split it into shorter runs"
-            self._verdicts[None] = self._verdicts.get(None, Verdict()) + Verdict(undecided=(reason,))
+            self._keep(RUN_IS_COMPLETE.unchecked(reason), None)
         self.steps[done.number] = step, done
         who, lines = getattr(step, "container", ""), done.said.splitlines() if done.problem else ()
         self.outputs.extend(Line(at=done.ended, who=who, what=line) for line in lines)
 
-    def add_verdict(self, verdict: Verdict, step: int | None = None) -> None:
-        """Add a verdict to the run's verdict, and report its findings as progress lines."""
-        attributed = self._parties.attribute_blame(verdict)
+    def add_outcome(self, outcome: CheckOutcome, step: int | None = None) -> None:
+        """Add an outcome to those of the run, and report its findings as progress lines."""
+        attributed = self._parties.attribute_blame(outcome.verdict)
         self._log_verdict_messages(attributed)
         for finding in attributed.findings:
             self._emit(self._now(), f"{finding.subject or finding.kind}: failed")
-        self._verdicts[step] = self._verdicts.get(step, Verdict()) + verdict
+        self._keep(outcome, step)
+
+    def _keep(self, outcome: CheckOutcome, step: int | None) -> None:
+        self._outcomes[step] = merge_outcomes([*self._outcomes.get(step, ()), outcome])
 
     def fail_run(
         self, kind: ScenarioKind, subject: str, text: str, facts: FailureFacts, step: int | None = None
@@ -75,18 +90,25 @@ class RunLog:
         finding = replace(
             facts.as_finding(kind, text, self._now(), subject), packets=packets, exchanges=exchanges
         )
-        self.add_verdict(Verdict((finding,)), step)
+        claims = {
+            "step": Claim(STEP_SUCCEEDS, subject),
+            "traffic": Claim(KEEPS_LIMITS, subject),
+            "invariant": Claim(INVARIANT_HOLDS, subject),
+            "recovery": SWARM_RECOVERS,
+            "crash": SHOAL_IS_SOUND,
+        }
+        self.add_outcome(claims[kind].violated(finding), step)
 
     def failure_facts(self, number: int) -> FailureFacts:
         """Return the facts about a step's failure, while that is part of the run's verdict."""
-        findings = self._verdicts.get(number, Verdict()).findings
+        findings = verdict_of(self._outcomes.get(number, ())).findings
         return FailureFacts.of_finding(findings[0]) if findings else NO_FACTS
 
     def pop_step_failures(self, number: int) -> Verdict:
         """Remove a step's failures from the run's verdict, and return them."""
-        if number in self._verdicts:
+        if number in self._outcomes:
             self._excused.add(number)
-        return self._verdicts.pop(number, Verdict())
+        return verdict_of(self._outcomes.pop(number, ()))
 
     def is_excused(self, number: int) -> bool:
         """Return whether a step's failure was removed from the verdict, because a script handles it."""
@@ -101,21 +123,25 @@ class RunLog:
 
         An example is a killed container that fails to start again when the kill's duration is over.
         """
-        for number, verdict in self._verdicts.items():
-            if number and verdict.findings:
-                return self._verdicts.pop(number).findings[0]
+        for number, outcomes in self._outcomes.items():
+            if number and (findings := verdict_of(outcomes).findings):
+                del self._outcomes[number]
+                return findings[0]
         return None
 
     def first_failure(self) -> Finding | None:
         """Return the first logged failure, if any, even if Shoal or the machine caused it."""
-        return next((finding for verdict in self._verdicts.values() for finding in verdict.findings), None)
+        logged = (outcome for outcomes in self._outcomes.values() for outcome in outcomes)
+        return next(iter(verdict_of(logged).findings), None)
 
-    def verdict(self, checked: Verdict) -> Verdict:
-        """Return the run's overall verdict: the logged failures plus ``checked``, the checks' verdict."""
-        if checked != self._checked:
-            self._log_verdict_messages(checked)
-        self._checked = checked
-        return self._parties.attribute_blame(sum(self._verdicts.values(), Verdict())) + checked
+    def all_outcomes(self, checked: Sequence[CheckOutcome]) -> list[CheckOutcome]:
+        """Return the logged outcomes, followed by ``checked``, the outcomes of the final checks."""
+        verdict = verdict_of(checked)
+        if verdict != self._checked:
+            self._log_verdict_messages(verdict)
+        self._checked = verdict
+        logged = (outcome for outcomes in self._outcomes.values() for outcome in outcomes)
+        return [*self._parties.attribute_outcomes(logged), *checked]
 
     def _log_verdict_messages(self, verdict: Verdict) -> None:
         """Append a verdict's messages to the log. They are not printed, because the summary has them."""

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding, Undecided, Verdict
 from shoal.node.tasks import TaskScope
-from shoal.scenario.automatic.checks import CrashAndRecoveryChecker
+from shoal.scenario.automatic.observer import ProgramObserver
 from shoal.scenario.checks.disk_context import append_disk_fault_remarks
 from shoal.scenario.checks.evidence import Check, RunObservations
 from shoal.scenario.checks.result import result_from_observations
@@ -45,6 +45,14 @@ from shoal.scenario.play.step_results import (
     report_step_result,
 )
 from shoal.scenario.results.fault_effects import FaultEffect
+from shoal.scenario.results.outcomes import (
+    RUN_IS_COMPLETE,
+    SHOAL_IS_SOUND,
+    STEP_SUCCEEDS,
+    SWARM_RECOVERS,
+    CheckOutcome,
+    Claim,
+)
 from shoal.scenario.results.output_excerpt import finding_with_recent_output, unusual_output_after_faults
 from shoal.scenario.results.result import Result, StepResult
 from shoal.scenario.results.traffic_figures import traffic_results
@@ -106,7 +114,7 @@ class Run:
         self.crash: BaseException | None = None
         self._tests_containers = False
         """Whether the user's containers are under test, and not only Shoal's swarm."""
-        self._automatic: CrashAndRecoveryChecker = _new_crash_and_recovery_checks(self)
+        self._automatic: ProgramObserver = _new_program_observer(self)
         self.script = ScriptActivityTracker(self.log, self._automatic, self.fault_effects)
         self._is_finished = False
         self._aims: dict[int, dict[str, str]] = {}
@@ -188,7 +196,7 @@ class Run:
                 step, build_step_result(number, step, began, self.testbed.now(), skipped=str(error))
             )
             reason = f'"{describe_step(step)}" at {began:.1f} s was {NOT_DONE}{error}'
-            self.log.add_verdict(Verdict(undecided=(reason,)), number)
+            self.log.add_outcome(Claim(STEP_SUCCEEDS, describe_step(step)).unchecked(reason), number)
             return None
         return aimed
 
@@ -246,12 +254,11 @@ class Run:
         # A dead host stays a member until its lease ends.
         lease_s = self._lease_s if len(self.docker.living) < len(self.testbed.node_names()) else 0.0
         times = await self.recovery.wait_for_recovery(lease_s + self.scenario.recovery)
-        if times.everything is None:
-            _report_swarm_not_recovered(self.log, times, self.scenario.recovery)
+        _report_swarm_recovery(self.log, times, self.scenario.recovery)
         return times.everything is not None
 
-    async def end_faults_and_check(self) -> None:
-        """End all faults, wait for the swarm to recover, stop the traffic, and check the user's system."""
+    async def end_faults_and_check(self, settle_s: float | None = None) -> None:
+        """End the faults and the traffic, and give the system ``settle_s``, or else `settle`, to recover."""
         await self.background.wait_for_all()
         if self._is_finished:
             return
@@ -259,9 +266,9 @@ class Run:
         try:
             await self.executor.execute_heal_step(model.HealStep(at=Seconds()))
         except StepFailed as error:
-            self.log.add_verdict(Verdict(undecided=(f"the faults could not be ended: {error}",)))
+            self.log.add_outcome(RUN_IS_COMPLETE.unchecked(f"the faults could not be ended: {error}"))
         has_recovered = await self.wait_for_recovery()
-        self.log.add_verdict(await self._automatic.stop_traffic_and_check_recovery())
+        await self._automatic.stop_traffic_and_watch_recovery(settle_s or self.scenario.settle_s)
         await self._project.stop_polling()
         # Beside a user's system, this line would read as if that had recovered.
         if has_recovered and not self.parties.tests_programs:
@@ -287,8 +294,7 @@ class Run:
             self.invariants.on_snapshot(await testbed.take_swarm_snapshot())
         now, effects = testbed.now(), await self.fault_effects()
         done, output = log.steps_for_verdict(), await testbed.read_container_output()
-        log.add_verdict(testbed.collect_new_node_crashes())
-        automatic, allowed = self._automatic.verdict_and_notes(output)
+        log.add_outcome(SHOAL_IS_SOUND.judged(testbed.collect_new_node_crashes()))
         evidence = RunObservations(
             scenario=replace(self.scenario, timeline=tuple(step for step, _ in done)),
             is_simulated=testbed.world == "simulated",
@@ -297,8 +303,8 @@ class Run:
             steps=tuple(result for _, result in done),
             faults=self.script.faults_required_to_have_effect(effects),
             output=output,
-            seen_exits=self._automatic.seen_exits,
-            automatic=automatic,
+            seen_exits={name for name, _ in self._automatic.script.seen_ends},
+            automatic=self._automatic.outcomes(output),
             unread=self.script.unhandled_workload_failures,
             parties=self.parties,
             docker=self.docker,
@@ -308,18 +314,18 @@ class Run:
             expectations=self.executor.expectations,
         )
         checked = run_checks(evidence, leave_out)
-        verdict = log.verdict(checked.verdict + self.background.verdict_for_unfinished_steps())
-        verdict = _add_context_to_findings(verdict, self, self._automatic, output)
+        outcomes = log.all_outcomes([*checked.outcomes, *self.background.outcomes_of_unfinished_steps()])
+        outcomes = [_with_context(outcome, self, self._automatic, output) for outcome in outcomes]
+        result = result_from_observations(evidence, testbed.world, self.seed).with_outcomes(outcomes)
         traffic_names = [spec.name for spec in self.scenario.traffic]
         return replace(
-            result_from_observations(evidence, verdict, testbed.world, self.seed),
+            result,
             workloads=tuple(checked.histories),
             answers=(*self.watches.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
             faults=effects,
             traffic=traffic_results(traffic_names, self.traffic.samples, effects),
-            new_output=unusual_output_after_faults(output.lines, effects, verdict.findings),
-            allowed=allowed,
+            new_output=unusual_output_after_faults(output.lines, effects, result.verdict.findings),
             story=tuple(log.story),
         )
 
@@ -347,22 +353,28 @@ async def execute_steps_simultaneously(run: Run, steps: Mapping[int, model.AnySt
         return await asyncio.gather(*(run.execute_step(number, step) for number, step in steps.items()))
 
 
-def _report_swarm_not_recovered(log: RunLog, times: RecoveryTimes, limit_s: float) -> None:
-    """Fail the run. The cause is the first of tables, names and containers that has not recovered."""
+def _report_swarm_recovery(log: RunLog, times: RecoveryTimes, limit_s: float) -> None:
+    """Log whether the swarm has recovered, or else which of tables, names and containers was late first."""
+    if times.everything is not None:
+        log.add_outcome(SWARM_RECOVERS.held())
+        return
     cause = "tables" if times.tables is None else "names" if times.names is None else "containers"
     late = f"Shoal's swarm has not recovered {limit_s:g} s after the last fault"
     log.fail_run("recovery", SWARM, f"{late}: {times.reason}", FailureFacts(cause))
 
 
-def _add_context_to_findings(
-    verdict: Verdict, run: Run, automatic: CrashAndRecoveryChecker, output: ContainerOutput
-) -> Verdict:
-    """Add the preceding errors, faults and container output to each finding of a verdict."""
+def _with_context(
+    outcome: CheckOutcome, run: Run, automatic: ProgramObserver, output: ContainerOutput
+) -> CheckOutcome:
+    """Add the preceding errors, faults and container output to each finding of an outcome."""
+    verdict = outcome.verdict
+    if not verdict.findings:
+        return outcome
     printed = [*output.lines, *run.log.outputs]
     findings = [automatic.add_context_to_replica_mismatch(finding, output) for finding in verdict.findings]
     findings = [append_disk_fault_remarks(finding, run.faults.faults.values()) for finding in findings]
     findings = [finding_with_recent_output(finding, printed) for finding in findings]
-    return Verdict(tuple(findings), verdict.undecided, discounted=verdict.discounted)
+    return outcome.with_verdict(Verdict(tuple(findings), verdict.undecided, discounted=verdict.discounted))
 
 
 def _should_throttle_snapshots(run: Run, services: ServiceHistory) -> bool:
@@ -389,8 +401,8 @@ def _create_step_executor(run: Run) -> StepExecutor:
     return StepExecutor(run.testbed, run.docker, progress, run.faults, run.tasks, not_returned)
 
 
-def _new_crash_and_recovery_checks(run: Run) -> CrashAndRecoveryChecker:
-    return CrashAndRecoveryChecker(
+def _new_program_observer(run: Run) -> ProgramObserver:
+    return ProgramObserver(
         testbed=run.testbed,
         docker=run.docker,
         faults=run.faults,

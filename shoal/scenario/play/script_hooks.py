@@ -7,13 +7,14 @@ the script decides what it means, and the failure no longer counts in the run's 
 from __future__ import annotations
 
 import random
+import re
 from collections.abc import Awaitable, Callable, Sequence
 
 from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding, Verdict
-from shoal.scenario.automatic.checks import CrashAndRecoveryChecker
-from shoal.scenario.automatic.disturbances import DisruptiveAction, disruption_from_command
+from shoal.scenario.automatic.disturbances import ApiRequest
+from shoal.scenario.automatic.observer import ProgramObserver
 from shoal.scenario.checks.at_risk import with_write_counts_around_faults
 from shoal.scenario.play.log import RunLog
 from shoal.scenario.results.fault_effects import FaultEffect
@@ -33,7 +34,7 @@ class ScriptActivityTracker:
     def __init__(
         self,
         log: RunLog,
-        automatic: CrashAndRecoveryChecker,
+        automatic: ProgramObserver,
         faults: Callable[[], Awaitable[Sequence[FaultEffect]]],
     ) -> None:
         self._log, self._automatic, self._faults = log, automatic, faults
@@ -71,31 +72,24 @@ class ScriptActivityTracker:
         self.tests_containers = True
 
     def mark_container_exit_seen(self, container: str) -> None:
-        """Record that the script has seen a container exit, so that the automatic checks ignore it."""
-        self._automatic.seen_exits.add(container)
+        """Record that the script has seen a container exit, which the script then judges itself."""
+        self._automatic.script.seen_ends.append((container, self._automatic.testbed.now()))
 
-    def forget_seen_container_exit(self, container: str) -> None:
-        """Stop ignoring exits under this container name, because a new container is reusing the name."""
-        self._automatic.seen_exits.discard(container)
-
-    def record_api_request(self, request: str) -> None:
-        """Record that the script has sent a raw Engine API request.
-
-        The checks must then assume that any container, service or network may have changed.
-        """
-        now = self._automatic.testbed.now()
-        self._automatic.docker.knows_all = False
-        self._automatic.record_disruptive_action(DisruptiveAction(request, now, now, is_lasting=True))
+    def record_api_request(self, method: str, path: str, body: object) -> None:
+        """Record that the script has sent a raw Engine API request that changes something."""
+        automatic = self._automatic
+        automatic.docker.knows_all = False
+        request = ApiRequest(automatic.testbed.now(), f"{method} {path}")
+        if found := re.search(r"/containers/([^/?]+)", path):
+            request = request._replace(container=found[1])
+        elif path.endswith("/disconnect") and isinstance(body, dict):
+            request = request._replace(container=str(body.get("Container", "")), disconnects=True)
+        automatic.script.requests.append(request)
 
     def record_command(self, container: str, command: tuple[str, ...], began: float) -> None:
-        """Record that the script has run a command in a container.
-
-        If the command stops a program, as `pkill` does, the program's exit will not count as a crash.
-        """
-        self._automatic.has_script_executed = True
+        """Record that the script has run a command in a container, which may have stopped a program."""
         step = ExecStep(at=Seconds(began), container=container, command=command)
-        if disturbance := disruption_from_command(step, began, self._automatic.testbed.now()):
-            self._automatic.record_disruptive_action(disturbance)
+        self._automatic.script.commands.append((step, self._automatic.testbed.now()))
 
     def get_step_result_and_clear_failure(self, number: int) -> StepResult:
         """Return the result of a step, and remove any failure of the step from the run's verdict.

@@ -49,9 +49,7 @@ async def _play_and_clean_up(run: Run) -> bool:
             run, with_one_target_per_step(replace(run.scenario, nodes=len(run.testbed.node_names())), 0)
         )
         if is_whole:
-            run.log.add_verdict(
-                await run.traffic.stop_and_do_final_reads(run.watches.describe_competing_leaders)
-            )
+            await run.traffic.stop_and_do_final_reads(run.watches.describe_competing_leaders)
     finally:
         for fault in reversed(run.faults.active_faults()):
             if isinstance(fault.step, model.LifecycleStep | model.CommandStep) and model.fault_duration_of(

@@ -12,8 +12,8 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from shoal.judge.verdict import Verdict
 from shoal.machine import timeouts
+from shoal.scenario.checks.idle_faults import RANDOM_FAULTS_ACT
 from shoal.scenario.compose.replicas import unaffected_replica_notes
 from shoal.scenario.docker.client import is_restarting
 from shoal.scenario.docker.set_up import StartProject
@@ -26,6 +26,7 @@ from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.play.progress import mark_faults_that_hit_working_system
 from shoal.scenario.play.run import Run, execute_steps_simultaneously
 from shoal.scenario.results.fault_effects import counted
+from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import INTERRUPTED, SET_UP, Result
 from shoal.scenario.schema import model
 from shoal.scenario.schema.crash_point import crash_point_of
@@ -96,7 +97,7 @@ class TimelinePlayer:
         except asyncio.CancelledError:
             if self._on_interrupt is not None:
                 await run.tasks.close()
-                run.log.add_verdict(INTERRUPTED)
+                run.log.add_outcome(RUN_IS_COMPLETE.judged(INTERRUPTED))
                 self._on_interrupt(self._add_notes_to_result(await run.check_and_build_result(is_cut=True)))
             raise
         finally:
@@ -157,9 +158,8 @@ class TimelinePlayer:
         await run.start_observers_and_traffic()
         await self._execute_steps()
         if self._left_out and not any(fault.step.id in self._until for fault in run.faults.faults.values()):
-            run.log.add_verdict(
-                Verdict(undecided=(f"no random fault happened: {self._describe_skipped_late_faults()}",))
-            )
+            reason = f"no random fault happened: {self._describe_skipped_late_faults()}"
+            run.log.add_outcome(RANDOM_FAULTS_ACT.unchecked(reason))
         await self._testbed.sleep_until(self._scenario.lasts + self._shift_s)
         for fault in run.faults.active_faults():
             if model.fault_duration_of(fault.step):

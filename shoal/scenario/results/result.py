@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
 import msgspec
@@ -11,6 +12,7 @@ from shoal.judge.verdict import Line as Line
 from shoal.scenario.results.assertions import Assertion
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.guest_run import GuestRun
+from shoal.scenario.results.outcomes import CheckOutcome, merge_outcomes, verdict_of
 from shoal.scenario.results.traffic_figures import Sample as Sample
 from shoal.scenario.results.traffic_figures import TrafficResult
 from shoal.scenario.results.workload_result import WorkloadResult
@@ -162,13 +164,16 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     errors: tuple[str, ...] = ()
     """Messages about the first programs under test that exited with an error, and have not run since."""
     allowed: tuple[str, ...] = ()
-    """Messages about the first exits and outages of programs that did not fail the run."""
+    """The details of the automatic checks that were waived."""
     assertions: tuple[Assertion, ...] = ()
     """The Antithesis SDK assertions that the programs have printed."""
     recoveries: tuple[SwarmRecoveryMeasurement, ...] = ()
     broken: tuple[Finding, ...] = ()
     """The violations of invariants. The verdict has them, too."""
+    checks: tuple[CheckOutcome, ...] = ()
+    """The outcome of each check for each of its subjects."""
     verdict: Verdict = Verdict()
+    """The verdict that follows from ``checks``. ``with_outcomes`` sets both."""
     troubles: tuple[str, ...] = ()
     """When the machine was busy, a host stalled, or Shoal got no answer."""
     story: tuple[Line, ...] = ()
@@ -186,6 +191,15 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The first difference, if the seed failed and gave another run when it was played again."""
     guest: GuestRun | None = None
     """What a replay compares, if the run was played to its end in the guest kernel."""
+
+    def with_outcomes(self, outcomes: Iterable[CheckOutcome]) -> Result:
+        """Return the result with these outcomes in place of its own, and with the verdict that follows."""
+        checks = merge_outcomes(outcomes)
+        return msgspec.structs.replace(self, checks=checks, verdict=verdict_of(checks))
+
+    def with_further_outcome(self, outcome: CheckOutcome) -> Result:
+        """Return the result with one more outcome, which has become known after the run."""
+        return self.with_outcomes([*self.checks, outcome])
 
     @property
     def passed(self) -> bool:
@@ -234,13 +248,16 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
     def as_json(self) -> dict[str, Any]:
         """Return the result as the dict that the `--json` option prints."""
-        bare = msgspec.structs.replace(self, broken=(), verdict=Verdict(), run_log=(), workloads=())
+        bare = msgspec.structs.replace(
+            self, broken=(), checks=(), verdict=Verdict(), run_log=(), workloads=()
+        )
         plain = msgspec.to_builtins(bare)
         del plain["verdict"], plain["run_log"]
         evidence = ("packets", "exchanges", "printed")
         return {
             **self.verdict.as_json(),
             **plain,
+            "checks": [outcome.as_json() for outcome in self.checks],
             "headline": self.headline,
             "workloads": [workload.as_json() for workload in self.workloads],
             "broken": [

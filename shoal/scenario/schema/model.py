@@ -39,7 +39,7 @@ DURATION_S_MAX = 86_400.0
 Allowance: TypeAlias = bool | tuple[str, ...]
 """True for all containers, false for none, or the names of containers and services."""
 WRITE = "write"
-ALLOWANCES = ("may_crash", "may_exit", "may_stay_down")
+ALLOWANCES = ("may_crash", "may_exit", "may_panic", "may_stay_down")
 
 
 # -- the timeline ---------------------------------------------------------------------------------
@@ -354,6 +354,9 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     may_exit: Allowance = True
     """The containers or services that are allowed to exit because of a fault, provided that they come back.
     Write false to forbid such exits."""
+    may_panic: Allowance | None = None
+    """The containers or services for which `may_exit` also covers a panic, a failed assertion or an uncaught
+    exception. The default is false under the common recipe of `chaos`, and true otherwise."""
     may_stay_down: Allowance = False
     """The containers or services that need not be up and healthy after the faults. True exempts them all."""
     settings: dict[str, str] = {}

@@ -17,7 +17,7 @@ def unknown_exempted_name_problems(scenario: Scenario, names: Collection[str]) -
     """Yield (path, message) for each name in a key such as `may_crash` that is not among ``names``."""
     for key in ALLOWANCES:
         allowance = getattr(scenario, key)
-        if isinstance(allowance, bool):
+        if allowance is None or isinstance(allowance, bool):
             continue
         for name in allowance:
             if name not in names and f"{name}-1" not in names:  # a Compose service with replicas

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import math
-import re
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from shoal.judge.verdict import Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import last_line
@@ -26,12 +24,6 @@ SAMPLES_MAX = 200_000
 """How many requests are recorded. Later ones are sent and counted only for `may_lose`."""
 SAID_MAX = 200
 """How many characters of an error message are kept."""
-
-
-def http_status(said: str) -> int:
-    """Return the HTTP status in the error message of a fetch; 0 if it has none."""
-    found = re.search(r"server returned (?:error: )?HTTP/\S+ (\d{3})", said)
-    return int(found[1]) if found else 0
 
 
 def sample_failure(sample: Sample) -> FailureFacts:
@@ -57,6 +49,8 @@ class FinishedTrafficSamples(NamedTuple):
     """Whether requests may be missing in ``samples``."""
     overhead_s: float = 0.0
     """How much of a latency can be the start of the request's command."""
+    lost: int = 0
+    """How many requests have failed, including those that ``samples`` lacks."""
 
 
 class LatestSuccessTracker:
@@ -163,31 +157,24 @@ class BackgroundTrafficRunner:
 
     async def stop_and_do_final_reads(
         self, unsettled: Unsettled, say: Callable[[str], None] = lambda _: None
-    ) -> Verdict:
+    ) -> None:
         """Stop all traffic, and let the workloads do their final reads.
 
-        Outstanding requests are awaited if their `traffic` entry limits failures or latency. The returned
-        verdict is undecided if skipped requests could have exceeded `may_lose`. It does not cover the
-        workloads.
+        Outstanding requests are awaited if their `traffic` entry limits failures or latency.
         """
         self.stop_requests()
         await asyncio.gather(
             *(workload.stop_and_do_final_reads(unsettled, say) for workload in self.unfinished_workloads())
         )
-        undecided = []
         for number, spec in [*self._limited.items()]:
             while self._open[number]:
                 await asyncio.wait([next(iter(self._open[number]))])
+            samples = [sample for sample in self.samples if sample.traffic == number]
+            overhead_s = await self._docker.overhead_s(spec.source_containers[0]) if spec.latency else 0.0
+            is_cut = len(self.samples) >= SAMPLES_MAX
             lost, left_out = self._lost.get(number, 0), self._left_out.get(number, 0)
-            if isinstance(spec.may_lose, int) and lost <= spec.may_lose < lost + left_out:
-                undecided.append(describe_unsent_requests(spec.name, left_out))
-            if isinstance(spec.may_lose, str) or spec.latency:
-                samples = [sample for sample in self.samples if sample.traffic == number]
-                overhead_s = await self._docker.overhead_s(spec.source_containers[0]) if spec.latency else 0.0
-                is_cut = len(self.samples) >= SAMPLES_MAX
-                self.finished.append(FinishedTrafficSamples(spec, samples, left_out, is_cut, overhead_s))
+            self.finished.append(FinishedTrafficSamples(spec, samples, left_out, is_cut, overhead_s, lost))
             del self._limited[number]
-        return Verdict(undecided=tuple(undecided))
 
     async def send_unrecorded_request(self, number: int, spec: ScenarioTraffic) -> Sample:
         """Send one request, without recording or counting it."""

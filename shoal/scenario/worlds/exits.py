@@ -10,10 +10,6 @@ STOPPED = (0, 128 + Signals.SIGKILL, 128 + Signals.SIGTERM)
 """The exit codes that are not errors: success, SIGKILL and SIGTERM."""
 FATAL_SIGNALS = {128 + Signals[name]: name for name in ("SIGSEGV", "SIGABRT", "SIGBUS", "SIGILL", "SIGFPE")}
 """The names of the signals that indicate a crash, by exit code."""
-_BUG = re.compile(
-    r"\b(Key|Attribute|Type|Assertion|Index|Name|ZeroDivision)Error\b"
-    r"|NullPointerException|panic: runtime error"
-)
 _NUMBER = re.compile(r"\w*\d\w*")
 
 
@@ -48,14 +44,9 @@ class ProgramExit(NamedTuple):
         return not self.is_stopped and (self.code not in STOPPED or is_killed_for_memory)
 
     @property
-    def looks_like_programming_error(self) -> bool:
-        """Whether the program's last message looks like a programming error, such as a KeyError."""
-        return bool(_BUG.search(self.message))
-
-    @property
-    def crash_signature(self) -> tuple[int, str]:
-        """What identical crashes share: the exit code, and the message without its times and addresses."""
-        return self.code, _NUMBER.sub("0", self.message)
+    def cause(self) -> str:
+        """What equal crashes share: the exit code, and the error line without its times and addresses."""
+        return f"{self.code} {_NUMBER.sub('0', self.message)}"
 
     def __str__(self) -> str:
         if self.code in FATAL_SIGNALS:

@@ -63,6 +63,7 @@ class MainProcessSummary(NamedTuple):
     """The last lines that the program has printed since its latest start."""
     node: str = ""
     container_id: str = ""
+    assertion_file: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -241,6 +242,7 @@ class ContainerOutputCollector:
             was_healthy=log.was_healthy,
             last_lines=tuple(line for _, line in log.last_lines),
             node=log.node,
+            assertion_file=log.named.assertion_file,
             container_id=log.named.container,
         )
 

@@ -4,10 +4,20 @@ import { repeat } from "./vendor/repeat.js";
 import { command, folded, logLine, prose, table } from "./parts.js";
 
 const STORY_BEFORE = 15, FORKS_SHOWN = 4, LINES_OPEN_MAX = 20, STEPS_OPEN_MAX = 12;
+const STATE_STYLES = { violated: "bad", unchecked: "warning", waived: "warning", held: "" };
 
 function lines(title, story, isOpen = false) {
   const line = (entry) => (typeof entry === "string" ? entry : logLine(entry));
   return story.length ? html`<details ?open=${isOpen && story.length <= LINES_OPEN_MAX}><summary>${title}</summary><pre tabindex="0">${story.map(line).join("\n")}</pre></details>` : nothing;
+}
+
+/** Renders the outcome of each check, the worst first. */
+function checks(run) {
+  const outcomes = run.result.checks ?? [];
+  const row = ({ check, subject, state, detail, waived_by: waiver }) =>
+    [subject, check, html`<span class=${STATE_STYLES[state]}>${state}${waiver ? html` by ${prose(waiver)}` : nothing}</span>`, prose(detail)];
+  const rows = () => Object.keys(STATE_STYLES).flatMap((state) => outcomes.filter((outcome) => outcome.state === state)).map(row);
+  return outcomes.length ? folded(run.check_counts, () => table(["Subject", "Check", "Outcome", "Detail"], rows())) : nothing;
 }
 
 /** Renders a run's result. It does not depend on the playback time, so it is rendered only once. */
@@ -28,6 +38,7 @@ export function report(page) {
   return html`<section class="box" aria-label="Result"><h2 id="result">Result</h2>
     ${run.system ? undecided() : html`<p class="about">${prose(run.about ?? "")}</p>`}
     ${run.system || run.summary.length > 2 * LINES_OPEN_MAX ? folded("The summary as text", summary) : summary()}<p>Play it again: ${command(page, run.again)} <span class="soft">${versions}</span></p>
+    ${checks(run)}
     ${lines("This run does not repeat", differs ? [differs] : [], true)}
     ${failures.filter((finding) => finding.kind !== "undecided").map(failure)} ${lines("Messages before the failure", run.messages, true)}
     ${steps.length > STEPS_OPEN_MAX ? folded(`${steps.length} steps`, allSteps) : steps.length ? allSteps() : nothing} ${lines(`The last ${story.length} events`, story)}</section>`;

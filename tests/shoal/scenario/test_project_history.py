@@ -5,7 +5,6 @@ from __future__ import annotations
 from shoal.report.summary import describe_service_outages, summarize_request_outcomes
 from shoal.scenario.compose.outages import NO_HOST, parse_container_state, with_updated_state_and_outages
 from shoal.scenario.results.result import Sample, ServiceResult
-from shoal.scenario.workload.traffic import http_status
 
 
 def after(*states: str) -> ServiceResult:
@@ -28,10 +27,9 @@ def test_an_outage_has_the_states_after_the_return_of_the_host() -> None:
 
 
 def test_an_http_error_is_an_answer() -> None:
-    said = ("wget: server returned error: HTTP/1.1 503 Service Unavailable", "no answer within 3 s", "")
+    results = ((False, 503), (False, 0), (True, 0))
     samples = [
-        Sample(traffic=0, at=at, took_s=0, ok=not problem, status=http_status(problem))
-        for at, problem in enumerate(said)
+        Sample(traffic=0, at=at, took_s=0, ok=ok, status=status) for at, (ok, status) in enumerate(results)
     ]
     assert summarize_request_outcomes(samples) == (
         "1 of 3 succeeded, 1 got HTTP 503, 1 got no answer; longest time without success: 2.0 s"

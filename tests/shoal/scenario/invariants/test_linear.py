@@ -12,6 +12,7 @@ from shoal.scenario.invariants import linearizability
 from shoal.scenario.invariants.invariant import StoreTransactionRecord
 from shoal.scenario.invariants.linearizability import LinearizabilityInvariant
 from shoal.scenario.observers.invariant_runner import InvariantRunner
+from shoal.scenario.results.outcomes import verdict_of
 from tests.shoal.scenario.invariants.snapshots import moment
 
 KEY = keys.address("n1", "10.0.1.2")
@@ -137,27 +138,24 @@ def runner_after(operations: list[StoreTransactionRecord], at: float) -> Invaria
 
 @pytest.mark.parametrize("limit", ["OPERATIONS_MAX", "STEPS_MAX"])
 def test_a_check_that_gives_up_makes_the_run_undecided(monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
-    assert runner_after(hand_to_hand(5, 0), 100).verdict_for_unchecked_invariants()
+    assert verdict_of(runner_after(hand_to_hand(5, 0), 100).outcomes())
     monkeypatch.setattr(linearizability, limit, 3)
-    assert runner_after(hand_to_hand(5, 0), 100).verdict_for_unchecked_invariants().undecided == (
+    assert verdict_of(runner_after(hand_to_hand(5, 0), 100).outcomes()).undecided == (
         'the invariant "linear" gave up: 10.0.1.2 in network web has too many operations that overlap or '
         "have no answer",
     )
 
 
 def test_the_last_seconds_of_a_run_are_checked_too() -> None:
-    assert runner_after([take("a", 0, 1)], 3.5).verdict_for_unchecked_invariants()
-    assert (
-        runner_after([take("a", 0, 1), take("b", 2, 3)], 3.5).verdict_for_unchecked_invariants().word
-        == "undecided"
-    )
+    assert verdict_of(runner_after([take("a", 0, 1)], 3.5).outcomes())
+    assert verdict_of(runner_after([take("a", 0, 1), take("b", 2, 3)], 3.5).outcomes()).word == "undecided"
 
 
 def test_an_invariant_that_was_never_checked_makes_the_run_undecided() -> None:
     runner = InvariantRunner([LinearizabilityInvariant()], lambda _: None, lambda: 0.0)
     runner.on_snapshot(replace(moment(1), is_consistent=False))
-    assert "no invariant was checked" in str(runner.verdict_for_unchecked_invariants())
+    assert "no invariant was checked" in str(verdict_of(runner.outcomes()))
     runner.on_snapshot(moment(2))
     runner.has_events = False
-    assert runner.verdict_for_unchecked_invariants()
-    assert "only in a simulation" in str(runner.verdict_for_unchecked_invariants(["linear"]))
+    assert verdict_of(runner.outcomes())
+    assert "only in a simulation" in str(verdict_of(runner.outcomes(["linear"])))

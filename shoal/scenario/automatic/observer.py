@@ -1,0 +1,188 @@
+"""Records the facts of a run, and applies the automatic checks to them."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+
+from msgspec import structs
+
+from shoal.judge.verdict import Finding, Verdict
+from shoal.scenario.automatic import disturbances
+from shoal.scenario.automatic.crashes import check_no_crash
+from shoal.scenario.automatic.disturbances import ApiRequest, PlayedStep
+from shoal.scenario.automatic.facts import ExpectedEnd, Facts
+from shoal.scenario.automatic.probes import RecoveryProber
+from shoal.scenario.automatic.programs import contacts_between_programs, hostname_of, programs_of_run
+from shoal.scenario.automatic.watch_rules import check_never_falls
+from shoal.scenario.automatic.wording import with_context, with_last_error
+from shoal.scenario.docker.client import DockerClient
+from shoal.scenario.faults.record import FAULTS_MAX, FaultHistory
+from shoal.scenario.observers.parties import FailureCauseClassifier
+from shoal.scenario.observers.watches import WatchRecorder
+from shoal.scenario.results.outcomes import SHOAL_IS_SOUND, CheckOutcome, verdict_of
+from shoal.scenario.schema import model
+from shoal.scenario.schema.values import Seconds
+from shoal.scenario.workload.clients import WorkloadRunner
+from shoal.scenario.workload.traffic import BackgroundTrafficRunner
+from shoal.scenario.worlds.testbed import Testbed
+from shoal.scenario.worlds.transcript import ContainerOutput
+
+
+@dataclass(slots=True)
+class ScriptRecord:
+    """What a script has done and seen outside of steps."""
+
+    seen_ends: deque[tuple[str, float]] = field(default_factory=lambda: deque(maxlen=FAULTS_MAX))
+    """The containers that it has found ended, and when."""
+    commands: deque[tuple[model.ExecStep, float]] = field(default_factory=lambda: deque(maxlen=FAULTS_MAX))
+    """Its commands, with the times at which they ended."""
+    requests: deque[ApiRequest] = field(default_factory=lambda: deque(maxlen=FAULTS_MAX))
+
+
+@dataclass(slots=True, kw_only=True)
+class ProgramObserver:
+    """Applies the automatic checks to a run, if the run tests a program of the user."""
+
+    testbed: Testbed
+    docker: DockerClient
+    faults: FaultHistory
+    traffic: BackgroundTrafficRunner
+    watches: WatchRecorder
+    parties: FailureCauseClassifier
+    say: Callable[[str], None]
+    scenario: Callable[[], model.Scenario]
+    steps: Callable[[], list[PlayedStep]]
+    script: ScriptRecord = field(default_factory=ScriptRecord)
+    _of_traffic: list[CheckOutcome] = field(default_factory=list)
+    _of_last_end: list[CheckOutcome] = field(default_factory=list)
+
+    async def finish_workload(self, workload: WorkloadRunner) -> Verdict:
+        """Stop a workload mid-run, and return a verdict on whether its operations work after the faults."""
+        prober = self._new_prober(self.scenario().settle_s)
+        await prober.watch_containers(only_restarts=True)
+        await workload.stop_and_do_final_reads(self.watches.describe_competing_leaders, self.say)
+        outcomes = await prober.try_workload(await self._read_facts(), workload)
+        self._of_traffic += outcomes
+        return verdict_of(self.parties.attribute_outcomes(outcomes))
+
+    async def stop_traffic_and_watch_recovery(self, settle_s: float) -> None:
+        """Stop the traffic, and give the system ``settle_s`` seconds to show that it has recovered."""
+        prober, traffic = self._new_prober(settle_s), self.traffic
+        workloads, requests = traffic.unfinished_workloads(), traffic.stop_requests()
+        if self.parties.tests_programs:
+            await prober.watch_containers(only_restarts=True)
+        await traffic.stop_and_do_final_reads(self.watches.describe_competing_leaders, self.say)
+        if self.parties.tests_programs:
+            self._of_last_end = await prober.watch_containers()
+        else:  # the swarm has its own check of recovery, but that cannot see a request that is wrong
+            working = {sample.traffic for sample in traffic.samples if sample.ok}
+            requests = {number: spec for number, spec in requests.items() if number not in working}
+            if not requests:
+                return
+        facts = await self._read_facts()
+        for outcomes in await asyncio.gather(
+            *(prober.try_workload(facts, workload) for workload in workloads),
+            *(prober.try_requests(facts, traffic, number, spec) for number, spec in requests.items()),
+        ):
+            self._of_traffic += outcomes
+        of_watches = [
+            await prober.compare_answers(facts, self.watches, name)
+            for name, watch in self.watches.specs.items()
+            if watch.same_at_end
+        ]
+        # The extra requests can have ended a program.
+        if self.parties.tests_programs and _exit_count(await self._read_facts()) > _exit_count(facts):
+            self._of_last_end = await prober.watch_containers()
+        self._of_last_end += of_watches
+
+    def outcomes(self, output: ContainerOutput) -> list[CheckOutcome]:
+        """Return the outcomes so far. Those of the recovery exist only once the faults have ended."""
+        if not self.parties.tests_programs:
+            return self.parties.attribute_outcomes(self._of_traffic)
+        facts = self._facts_from(output)
+        of_exits = [check_no_crash(facts, program) for program in facts.programs.values()]
+        outcomes = self.parties.attribute_outcomes([*of_exits, *self._of_last_end, *self._of_traffic])
+        for name, watch in self.watches.specs.items():
+            if watch.never_falls:
+                outcomes += self.parties.attribute_outcomes(
+                    [check_never_falls(facts, name, self.watches.answers)], is_history=True
+                )
+        return [*outcomes, *(SHOAL_IS_SOUND.unchecked(str(gap)) for gap in output.gaps if not gap.container)]
+
+    def add_context_to_replica_mismatch(self, finding: Finding, output: ContainerOutput) -> Finding:
+        """Add the last logged error and the last fault to a finding of the kind "replicas differ"."""
+        if finding.kind != "replicas differ" or not finding.operations:
+            return finding
+        facts = self._facts_from(output)
+        suspects = facts.programs_named(finding.operations[-1].client) or frozenset(facts.programs)
+        sentence = with_last_error(facts, finding.sentence, suspects)
+        return with_context(facts, replace(finding, sentence=sentence), suspects)
+
+    def _new_prober(self, settle_s: float) -> RecoveryProber:
+        return RecoveryProber(self.testbed, self.docker, self._read_facts, self.say, settle_s)
+
+    async def _read_facts(self) -> Facts:
+        return self._facts_from(await self.testbed.read_container_output(with_lines=False))
+
+    def _facts_from(self, output: ContainerOutput) -> Facts:
+        if output.contacts_gap:  # a missing contact would turn an explained exit into a crash
+            self.testbed.limitation_messages()[output.contacts_gap] = None
+        played = sorted(self.steps(), key=lambda pair: pair[1].began)
+        steps = [(step, done) for step, done in played if not (done.problem or done.is_skipped)]
+        timeline = tuple(structs.replace(step, at=Seconds(done.began)) for step, done in steps)
+        scenario = structs.replace(self.scenario(), timeline=timeline)
+        seen_ends = [
+            ExpectedEnd(name, at, "the script, which has seen its end", covers_error=True)
+            for name, at in self.script.seen_ends
+        ]
+        facts = Facts(
+            scenario=scenario,
+            is_simulated=self.testbed.world == "simulated",
+            now=self.testbed.now(),
+            programs=programs_of_run(scenario, output, self.docker.containers, self._success_times()),
+            contacts=contacts_between_programs(output),
+            expected_ends=[*disturbances.ends_expected_by(steps), *seen_ends],
+            stalls=[(stall.began, stall.ended) for stall in self.parties.troubles if not stall.is_load],
+        )
+        return self._with_disturbances(facts, steps)
+
+    def _with_disturbances(self, facts: Facts, steps: list[PlayedStep]) -> Facts:
+        self.faults.active_faults()  # ends those that have expired
+        faults = disturbances.disturbances_of_steps(facts, steps)
+        for fault in self.faults.faults.values():
+            if fault.why != "refusal" and not fault.is_armed:
+                faults.append(disturbances.disturbance_of_fault(facts, fault))
+        for request in self.script.requests:
+            faults += disturbances.disturbances_of_request(facts, request)
+        commands = [
+            disturbances.disturbance_of_command(facts, step, done.began, done.ended)
+            for step, done in steps
+            if isinstance(step, model.ExecStep | model.CommandStep)
+        ]
+        for command, ended in self.script.commands:
+            commands.append(disturbances.disturbance_of_command(facts, command, command.at, ended))
+        return replace(facts, faults=sorted(faults, key=lambda fault: fault.began), commands=commands)
+
+    def _success_times(self) -> dict[str, list[float]]:
+        """Return when each name has answered a request, and when an operation in it has succeeded."""
+        times: dict[str, list[float]] = {}
+        # The kernel answers a ping, whatever the program does.
+        targets = [hostname_of(spec.to) if spec.kind == "fetch" else "" for spec in self.scenario().traffic]
+        for sample in self.traffic.samples:
+            if sample.ok:
+                times.setdefault(targets[sample.traffic], []).append(sample.ended)
+        for step, done in self.steps():
+            if isinstance(step, model.ExpectStep) and step.fetches and not (done.problem or done.is_skipped):
+                times.setdefault(hostname_of(step.fetches), []).append(done.ended)
+        for workload in self.traffic.workloads:
+            for operation in workload.recording_so_far.operations:
+                if operation.outcome == "ok":
+                    times.setdefault(operation.container, []).append(operation.ended)
+        return times
+
+
+def _exit_count(facts: Facts) -> int:
+    return sum(len(program.exits) for program in facts.programs.values())

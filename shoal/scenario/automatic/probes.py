@@ -1,0 +1,200 @@
+"""Gathers evidence after the timeline, until a check has its answer or the time `settle` is over.
+
+Extra requests are not recorded, and extra writes come after the final reads. So they affect no other check.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import math
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass, field, replace
+
+from shoal.machine import timeouts
+from shoal.node.containers.health import health_check_from_config
+from shoal.node.containers.restart_policy import BACKOFF_MAX_S
+from shoal.scenario.automatic.comeback import WATCH_S_MAX, ComebackCheck, ContainerState, Pending
+from shoal.scenario.automatic.facts import Facts
+from shoal.scenario.automatic.programs import Program
+from shoal.scenario.automatic.watch_rules import check_same_at_end
+from shoal.scenario.automatic.works_again import Attempt, TrafficCheck, checks_of_reads
+from shoal.scenario.docker.client import DockerClient, error_message, ok
+from shoal.scenario.docker.commands import last_line
+from shoal.scenario.observers.watches import WatchRecorder
+from shoal.scenario.results.outcomes import CheckOutcome
+from shoal.scenario.results.result import Sample
+from shoal.scenario.results.workload_result import OperationResult
+from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.workload.clients import WorkloadRunner
+from shoal.scenario.workload.traffic import BackgroundTrafficRunner
+from shoal.scenario.worlds.last_error import LENGTH_MAX
+from shoal.scenario.worlds.testbed import Testbed
+
+POLL_S = 0.5
+QUIET_S = 6.0
+"""A wait that lasts longer than this is announced in a progress line."""
+
+
+@dataclass(slots=True)
+class RecoveryProber:
+    """Probes a system after its faults. Containers have ``settle_s`` seconds from this object's creation."""
+
+    testbed: Testbed
+    docker: DockerClient
+    read_facts: Callable[[], Awaitable[Facts]]
+    say: Callable[[str], None]
+    settle_s: float
+    _began: float = field(default_factory=timeouts.now)
+    """When the wait began, on the clock of Shoal's timeouts, which runs slower on a busy machine."""
+    _due: float = math.inf
+    _announced: set[str] = field(default_factory=set)
+
+    async def watch_containers(self, *, only_restarts: bool = False) -> list[CheckOutcome]:
+        """Poll the containers until each is known to be up or to stay down, and return their outcomes.
+
+        With ``only_restarts``, only wait for the containers that do not run.
+        """
+        while True:
+            facts, waited_s = await self.read_facts(), timeouts.now() - self._began
+            if waited_s < self.settle_s or self._due == math.inf:
+                self._due = facts.now + self.settle_s - waited_s
+            programs = [
+                program for program in facts.programs.values() if not (only_restarts and program.is_running)
+            ]
+            checks = await asyncio.gather(*(self._inspect(facts, program) for program in programs))
+            answers = {check.program.name: check.outcome_so_far() for check in checks}
+            pending = {name: answer for name, answer in answers.items() if isinstance(answer, Pending)}
+            if not pending or facts.now >= self._due + BACKOFF_MAX_S + 2 * WATCH_S_MAX:
+                return [check.outcome() for check in checks]
+            for name, answer in pending.items():
+                if waited_s >= QUIET_S and name not in self._announced and answer.until < facts.now:
+                    self._announced.add(name)
+                    self.say(f"waiting for {name} to come back (`settle`): {answer.reason}")
+            next_look = min(answer.until for answer in pending.values())
+            await self.testbed.sleep_until(max(next_look, self.testbed.now() + POLL_S))
+
+    async def _inspect(self, facts: Facts, program: Program) -> ComebackCheck:
+        return ComebackCheck(facts, program, await self._read_state(facts, program), self._due)
+
+    async def _read_state(self, facts: Facts, program: Program) -> ContainerState:
+        name, docker = program.name, self.docker
+        if program.is_running and not (program.was_healthy and name in docker.containers):
+            return ContainerState()
+        if program.swarm_service and program.exits:
+            is_abandoned = facts.now >= max(self._due, program.exits[-1].at + self.settle_s)
+            return ContainerState("exited" if is_abandoned else "restarting")
+        if name not in docker.containers or docker.was_container_host_killed(name):
+            return ContainerState("removed")
+        answer = await docker.send_container_request(name, "GET", "/json")
+        if answer.code == 404:
+            return ContainerState("removed")
+        if not ok(answer):
+            return ContainerState("", f"its host does not answer: {error_message(answer)}")
+        inspected = json.loads(answer.text)
+        state = inspected["State"]
+        if program.is_running != (state["Running"] and not state["Restarting"]):
+            return ContainerState("", f"it is {state['Status']}")  # it has changed since the facts were read
+        # The health in `docker inspect` can be minutes out of date, so the check is run again.
+        check = health_check_from_config(inspected["Config"]) if state["Status"] == "running" else None
+        if check is None:
+            return ContainerState(state["Status"], state["Error"])
+        result = await docker.execute(name, check.command, check.timeout_s, is_own=True)
+        return ContainerState(
+            health_failure=last_line(result.text)[:LENGTH_MAX] if result.code else "",
+            is_health_starting=state.get("Health", {}).get("Status") == "starting",
+        )
+
+    async def try_requests(
+        self, facts: Facts, traffic: BackgroundTrafficRunner, number: int, spec: ScenarioTraffic
+    ) -> list[CheckOutcome]:
+        """Send the requests of an entry of `traffic` until they work, and return their outcome."""
+
+        async def send() -> Attempt:
+            return _attempt_of_request(await traffic.send_unrecorded_request(number, spec))
+
+        attempts = sorted(
+            _attempt_of_request(sample) for sample in traffic.samples if sample.traffic == number
+        )
+        check = TrafficCheck(
+            facts=facts, spec=spec, name=spec.name, sources=spec.source_containers, attempts=attempts
+        )
+        if check.is_outdated():
+            check = replace(check, attempts=[*attempts, await send()])
+        return [await self._repeat(check, send)]
+
+    async def try_workload(self, facts: Facts, workload: WorkloadRunner) -> list[CheckOutcome]:
+        """Return the outcomes of a workload that has done its final reads.
+
+        Writes must succeed in at least one container, and reads in each container in which they have worked.
+        """
+        spec, recording = workload.spec, workload.recording_so_far
+        running = _running(facts, spec.source_containers)
+
+        def as_attempt(write: OperationResult) -> Attempt:
+            # A lock that somebody holds refuses all others, and works nevertheless.
+            is_refused = write.outcome == "failed" and not recording.model.read
+            return Attempt(write.began, write.ended, write.outcome == "ok" or is_refused, write.said)
+
+        async def write() -> Attempt:
+            results = await asyncio.gather(*map(workload.try_write, running))
+            return max(map(as_attempt, results), key=lambda attempt: attempt.ok)
+
+        writes = TrafficCheck(
+            facts=facts,
+            spec=spec,
+            name=recording.name,
+            operation="writes",
+            sources=spec.source_containers,
+            attempts=[
+                as_attempt(operation) for operation in recording.operations if operation.kind == "write"
+            ],
+            round_size=2 * spec.client_count,
+        )
+        # In these cases, the workload's own outcome says whether its writes work.
+        if recording.stopped or not any(attempt.ok for attempt in writes.attempts):
+            return []
+        outcomes = [await self._repeat(writes, write)] if spec.recovery is None else []
+        return [*outcomes, *(reads.outcome() for reads in checks_of_reads(writes, recording.operations))]
+
+    async def _repeat(self, check: TrafficCheck, attempt: Callable[[], Awaitable[Attempt]]) -> CheckOutcome:
+        """Make attempts until a check holds or is waived, or until an attempt fails after `settle`."""
+        spec, has_said = check.spec, False
+        deadline = timeouts.Deadline(spec.settle_s)
+        while check.outcome().state not in ("held", "waived") and _running(check.facts, check.sources):
+            is_last = deadline.is_over()
+            latest = await attempt()
+            check = replace(check, attempts=[*check.attempts, latest])
+            if is_last and not latest.ok:
+                break
+            if not (latest.ok or has_said):
+                self.say(f"{spec.name} does not work again yet: it has {spec.settle_s:g} s more (`settle`)")
+                has_said = True
+            if has_said and check.outcome().state != "held":
+                await self.testbed.sleep_until(latest.began + min(max(spec.every_s, POLL_S), 2 * POLL_S))
+        return check.outcome()
+
+    async def compare_answers(self, facts: Facts, watches: WatchRecorder, name: str) -> CheckOutcome:
+        """Run a watch in its running containers until their answers agree, and return the outcome."""
+        containers = _running(facts, watches.specs[name].containers)
+        deadline, earlier, changed_at = timeouts.Deadline(self.settle_s), None, self.testbed.now()
+        while True:
+            is_last = deadline.is_over() or len(containers) < 2
+            answers = await asyncio.gather(
+                *(watches.run_watch_once(name, container, whole=True) for container in containers)
+            )
+            said = {answer.container: answer.said for answer in answers if answer.ok}
+            if said != earlier:
+                earlier, changed_at = said, self.testbed.now()
+            outcome = check_same_at_end(facts, name, answers, self.testbed.now() - changed_at)
+            if is_last or outcome.state == "held":
+                return outcome
+            await self.testbed.sleep_until(self.testbed.now() + POLL_S)
+
+
+def _running(facts: Facts, names: Sequence[str]) -> list[str]:
+    return [name for name in names if name in facts.programs and facts.programs[name].is_running]
+
+
+def _attempt_of_request(sample: Sample) -> Attempt:
+    return Attempt(sample.at, sample.ended, sample.ok, sample.said, sample.status, sample.is_unknown)

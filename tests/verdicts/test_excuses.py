@@ -1,0 +1,399 @@
+"""A fault, a step or an expectation excuses only what it can have caused, or what it states."""
+
+import json
+
+import pytest
+
+import shoal
+from shoal.report.summary import summary
+from shoal.scenario.files.load import parse
+from shoal.simulator.play import play
+from tests.verdicts.test_automatic_checks import (
+    CALLS_DB,
+    CORRUPT,
+    FETCH,
+    FORGETS_PAGE,
+    KILL,
+    KILL_DB,
+    NEEDS_DB,
+    SERVE,
+    STOP_DB,
+    restarts_as,
+    system,
+)
+
+
+def serves_and(script):
+    return f"{SERVE} & {script}"
+
+
+def exits_once(after_s, first="true", how="echo the state is invalid >&2; exit 1"):
+    """Return a server that runs ``first``, exits after a time, and works from its second start."""
+    return restarts_as(SERVE, serves_and(f"{first}; sleep {after_s}; {how}"))
+
+
+def breaks(after_s, first="true"):
+    """Return a server that closes its port after a time, and keeps running."""
+    return f"{first}; timeout {after_s} {SERVE}; sleep 9999"
+
+
+def served(script, *timeline, scripts=None, **keys):
+    """Return a system with traffic to `web`. ``scripts`` are those of further containers, or of `db`."""
+    fields = json.loads(system(script, *timeline, **{"traffic": [FETCH], "lasts": "8s"} | keys))
+    for name, text in (scripts or {}).items():
+        fields["containers"][name] = fields["containers"]["probe"] | {"command": ["sh", "-c", text]}
+    return json.dumps(fields)
+
+
+def step(do, at="3s", **keys):
+    return {"at": at, "do": do, **keys}
+
+
+def run_in(container, script, at="3s", do="exec"):
+    return step(do, at, container=container, command=["sh", "-c", script])
+
+
+PANIC = "echo panic: boom >&2; exit 2"
+CALLS_WEB = "sleep 1; ping -c1 -W1 web; sleep 9999"
+PINGS = "while true; do ping -c1 -W1 {} >/dev/null 2>&1; sleep 0.5; done"
+PAUSE_DB = step("pause", container="db") | {"for": "1s"}
+PAUSE_WEB = PAUSE_DB | {"container": "web"}
+CUT = step("partition") | {"for": "2s"}
+UNREACHABLE = step("expect", "6s", to="web", reachable=False) | {"from": "probe"}
+NO_PINGS = step("loss", "5s", rate=1, containers=["db"]) | {"for": "3s"}
+AWAITS_FILE = serves_and("while ! test -f /tmp/end; do sleep 0.2; done; rm /tmp/end; exit {}")
+END = run_in("web", "touch /tmp/end")
+CRASHED, TOLERATED, STILL_FAIL = "web has crashed", "waived by `may_exit`: web has ended", "still fail"
+
+CASES = {
+    "a callee is paused": (served(exits_once(5, CALLS_DB), PAUSE_DB), "passed", TOLERATED),
+    "a stranger is paused": (served(exits_once(5), PAUSE_DB), "failed", CRASHED),
+    "the fault comes after the exit": (
+        served(exits_once(2, CALLS_DB), PAUSE_DB | {"at": "6s"}),
+        "failed",
+        CRASHED,
+    ),
+    "the first call comes after the exit": (
+        served(restarts_as(f"{CALLS_DB}; {SERVE}", serves_and("sleep 5; exit 1")), PAUSE_DB),
+        "failed",
+        CRASHED,
+    ),
+    "a callee's callee is paused": (
+        served(
+            exits_once(5, CALLS_DB),
+            PAUSE_DB | {"container": "disk"},
+            scripts={"db": PINGS.format("disk"), "disk": "sleep 9999"},
+        ),
+        "passed",
+        TOLERATED,
+    ),
+    "it only looks up a dead callee": (
+        served(exits_once(1, f"sleep 4; {CALLS_DB}"), KILL_DB | {"for": "3s"}),
+        "passed",
+        TOLERATED,
+    ),
+    "a client is paused": (served(exits_once(5), PAUSE_DB, scripts={"db": CALLS_WEB}), "passed", TOLERATED),
+    "a client was paused long ago": (
+        served(exits_once(18), PAUSE_DB, scripts={"db": CALLS_WEB}, lasts="20s"),
+        "failed",
+        CRASHED,
+    ),
+    "a client was stopped long ago": (
+        served(exits_once(18), STOP_DB, scripts={"db": CALLS_WEB}, lasts="20s"),
+        "failed",
+        CRASHED,
+    ),
+    "a client has only looked it up": (
+        served(exits_once(5), PAUSE_DB, scripts={"db": "sleep 1; nslookup web; sleep 9999"}),
+        "failed",
+        CRASHED,
+    ),
+    "another server of its client is paused": (
+        served(exits_once(5), PAUSE_DB, scripts={"probe": PINGS.format("db")}),
+        "failed",
+        CRASHED,
+    ),
+    "another link of its client is cut": (
+        served(
+            exits_once(5),
+            CUT | {"containers": ["probe"], "to": ["db"]},
+            scripts={"probe": PINGS.format("db")},
+        ),
+        "failed",
+        CRASHED,
+    ),
+    "the hosts are cut": (
+        served(exits_once(5, CALLS_DB), CUT | {"groups": [["node-1"], ["node-2"]]}),
+        "passed",
+        TOLERATED,
+    ),
+    "other hosts are cut": (
+        served(exits_once(5, CALLS_DB), CUT | {"groups": [["node-3"], ["node-2"]]}, nodes=3),
+        "failed",
+        CRASHED,
+    ),
+    "a callee's host is paused": (
+        served(exits_once(5, CALLS_DB), step("pause", node="node-1") | {"for": "1s"}),
+        "passed",
+        TOLERATED,
+    ),
+    "it finds a dead connection late": (
+        served(exits_once(20, CALLS_DB), KILL_DB, lasts="22s"),
+        "passed",
+        TOLERATED,
+    ),
+    "it has served long after its pause": (served(exits_once(20), PAUSE_WEB, lasts="22s"), "failed", CRASHED),
+    "it has served long after its restart": (
+        served(
+            f"test -f /tmp/last && {SERVE}; "
+            + restarts_as(serves_and(f"touch /tmp/last; {CALLS_DB}; sleep 15; exit 1")),
+            KILL,
+            lasts="22s",
+        ),
+        "failed",
+        CRASHED,
+    ),
+    "a callee finishes": (
+        served(exits_once(5, CALLS_DB), scripts={"db": "sleep 4"}),
+        "passed",
+        'after "the end of db"',
+    ),
+    "a stranger finishes": (served(exits_once(5), scripts={"db": "sleep 4"}), "failed", CRASHED),
+    "a signal after a callee's pause": (
+        served(exits_once(5, CALLS_DB, "exit 134"), PAUSE_DB),
+        "failed",
+        "died of SIGABRT",
+    ),
+    "it is killed from within": (served(exits_once(5, how="exit 137")), "failed", CRASHED),
+    "an explained panic": (served(exits_once(5, how=PANIC), PAUSE_WEB), "passed", TOLERATED),
+    "a forbidden panic": (
+        served(exits_once(5, how=PANIC), PAUSE_WEB, may_panic=False),
+        "failed",
+        "`may_panic: [web]` allows",
+    ),
+    "an exit is no panic": (served(exits_once(5), PAUSE_WEB, may_panic=False), "passed", TOLERATED),
+    "it panics before it is up": (
+        served(
+            restarts_as(f"{CALLS_DB} && {SERVE}; {PANIC}"),
+            KILL_DB | {"for": "3s"},
+            KILL,
+            may_panic=False,
+        ),
+        "passed",
+        TOLERATED,
+    ),
+    "a worker panics early": (
+        system(restarts_as(SERVE, f"{CALLS_DB}; sleep 6; {PANIC}"), lasts="8s"),
+        "undecided",
+        "cannot tell a crash",
+    ),
+    "a worker exits late": (
+        system(restarts_as(SERVE, f"{CALLS_DB}; sleep 32; exit 1"), lasts="34s"),
+        "failed",
+        CRASHED,
+    ),
+    "a rule demands another line": (
+        served(exits_once(5, how="echo ready; exit 1"), judge=[{"printed": "ready", "at_least": 1}]),
+        "failed",
+        CRASHED,
+    ),
+    "it crashes within settle": (
+        served(restarts_as(serves_and(f"sleep 12; {CORRUPT}")), KILL, settle="15s"),
+        "failed",
+        "did not come back",
+    ),
+    "it breaks within settle": (
+        served(restarts_as(breaks(12)), KILL, settle="15s", lasts="12s"),
+        "failed",
+        STILL_FAIL,
+    ),
+    "its loop is slower than any wait": (
+        system(restarts_as(f"sleep 200; {CORRUPT}"), KILL, lasts="410s"),
+        "undecided",
+        "has not come back yet",
+    ),
+    "a crash loop after a kill and a callee's stop": (
+        system(f"{CALLS_DB}; {restarts_as(CORRUPT)}", STOP_DB, KILL | {"at": "5s"}),
+        "undecided",
+        "might have come back without",
+    ),
+    "it was down long before a callee's stop": (
+        system(NEEDS_DB, KILL_DB, STOP_DB | {"at": "12s"}, restart="no", lasts="13s"),
+        "failed",
+        "did not come back",
+    ),
+    "a server leaves with 0 after a fault": (
+        served(exits_once(8, CALLS_DB, "exit 0"), KILL_DB, restart="no", lasts="10s"),
+        "undecided",
+        "It may have finished",
+    ),
+    "it needs a stopped callee": (
+        served(breaks(5, CALLS_DB), STOP_DB),
+        "passed",
+        'waived by "docker stop db" at 3.0 s: the requests',
+    ),
+    "its callee is started again": (
+        served(breaks(5, CALLS_DB), STOP_DB, step("start", "4s", container="db")),
+        "failed",
+        STILL_FAIL,
+    ),
+    "it has outlived a stopped callee": (
+        served(f"{CALLS_DB}; {FORGETS_PAGE}", STOP_DB, KILL | {"at": "7s"}),
+        "failed",
+        STILL_FAIL,
+    ),
+    "it may need a stopped client": (
+        served(breaks(5), STOP_DB, scripts={"db": CALLS_WEB}),
+        "undecided",
+        "might have worked without",
+    ),
+    "its client has another, stopped server": (
+        served(breaks(5), STOP_DB, scripts={"probe": PINGS.format("db")}),
+        "failed",
+        STILL_FAIL,
+    ),
+    "it breaks, and a stranger finishes": (
+        served(breaks(5), scripts={"db": "sleep 4"}),
+        "failed",
+        STILL_FAIL,
+    ),
+    "the sender is stopped": (served(SERVE, STOP_DB | {"container": "probe"}), "passed", "the requests of"),
+    "it is disconnected": (
+        served(SERVE, step("disconnect", container="web", network="app")),
+        "passed",
+        "the requests of",
+    ),
+    "it is connected again": (
+        served(
+            breaks(4),
+            step("disconnect", container="web", network="app"),
+            step("connect", "5s", container="web", network="app"),
+        ),
+        "failed",
+        STILL_FAIL,
+    ),
+    "a stranger cannot reach it": (
+        served(breaks(3), NO_PINGS, UNREACHABLE | {"from": "db"}),
+        "failed",
+        STILL_FAIL,
+    ),
+    "it is unreachable only during its kill": (
+        served(FORGETS_PAGE, KILL | {"for": "5s"}, UNREACHABLE),
+        "failed",
+        STILL_FAIL,
+    ),
+    "unreachable does not mean crashed": (
+        served(exits_once(3), UNREACHABLE, restart="no"),
+        "failed",
+        CRASHED,
+    ),
+    "it is expected to be unreachable": (
+        served(exits_once(3), UNREACHABLE, restart="no", may_crash=True),
+        "passed",
+        "the requests of",
+    ),
+    "a command shuts it down": (served(AWAITS_FILE.format(143), END, restart="no"), "passed", "web is down"),
+    "a command makes it crash": (served(AWAITS_FILE.format(1), END), "failed", CRASHED),
+    "a command kills its child": (
+        served(AWAITS_FILE.format(1), run_in("web", "touch /tmp/end || kill 7")),
+        "passed",
+        "web has ended",
+    ),
+    "a command only reloads it": (
+        served(AWAITS_FILE.format(1), run_in("web", "touch /tmp/end || kill -HUP 7")),
+        "failed",
+        CRASHED,
+    ),
+    "it has a segfault when told to end": (
+        served(AWAITS_FILE.format(139), run_in("web", "touch /tmp/end || kill 7")),
+        "failed",
+        CRASHED,
+    ),
+    "a command ran long before it broke": (
+        served(breaks(8), run_in("web", "true", "1s"), lasts="10s"),
+        "failed",
+        STILL_FAIL,
+    ),
+    "a client's command may have broken it": (
+        served(breaks(4), run_in("probe", "true")),
+        "undecided",
+        "might have worked without",
+    ),
+    "a command's fault lasts": (
+        served(breaks(8), run_in("web", "true", do="command"), lasts="10s"),
+        "passed",
+        "the requests of",
+    ),
+    "a command's fault is long over": (
+        served(breaks(18), run_in("web", "true", do="command"), lasts="20s"),
+        "failed",
+        STILL_FAIL,
+    ),
+    "only some requests work again": (
+        served(
+            restarts_as(f"while true; do timeout 2 {SERVE}; sleep 2; done"),
+            KILL,
+            traffic=[FETCH | {"settle": "8s"}],
+            lasts="12s",
+        ),
+        "failed",
+        STILL_FAIL,
+    ),
+    "only some requests have ever worked": (
+        served(
+            f"while true; do timeout 2 {SERVE}; sleep 2; done",
+            KILL | {"at": "9s"},
+            traffic=[FETCH | {"settle": "8s"}],
+            lasts="12s",
+        ),
+        "passed",
+        "",
+    ),
+    "the kill comes before the first request": (
+        served(FORGETS_PAGE, KILL | {"at": "0s"}),
+        "undecided",
+        "have never worked",
+    ),
+    "a wrong port in a test of the swarm": (
+        served(SERVE, judge=[], traffic=[FETCH | {"to": "web:81"}]),
+        "undecided",
+        "have never worked",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_a_scenario(name):
+    text, word, said = CASES[name]
+    result = play(parse(text)).result
+    printed = "\n".join(summary(parse(text), result))
+    assert (result.verdict.word, said in printed) == (word, True), printed
+
+
+@pytest.mark.parametrize(
+    ("how", "keys", "word"),
+    [
+        (PANIC, {}, "failed"),
+        (PANIC, {"may_panic": ["web"]}, "passed"),
+        (PANIC, {"may_crash": True}, "passed"),
+        (CORRUPT, {}, "passed"),
+    ],
+)
+def test_the_common_recipe_explains_an_exit_but_no_panic(how, keys, word):
+    chaos = [{"containers": ["web"], "without": ["kill", "restart"]}]
+    result = play(parse(served(exits_once(8, how=how), chaos=chaos, lasts="15s", **keys))).result
+    assert result.verdict.word == word, result.verdict
+
+
+def test_a_script_answers_only_for_the_exit_that_it_has_seen(jails):
+    def script(*, starts_again):
+        with shoal.simulated(nodes=1) as swarm:
+            job = swarm.run("job", "python", "-c", "import time; time.sleep(2); assert 0", image="python")
+            assert job.wait() == 1
+            if starts_again:
+                job.start()
+                swarm.sleep(3)
+
+    script(starts_again=False)
+    with pytest.raises(AssertionError, match="job has crashed"):
+        script(starts_again=True)

@@ -1,0 +1,11 @@
+"""Bystanders, wording, names and a shifted timeline change no verdict. variants.py plays more seeds."""
+
+import pytest
+
+from tests.verdicts.variants import SYSTEMS, play_variant
+
+
+@pytest.mark.parametrize("seed", range(0, len(SYSTEMS), 2))
+def test_a_variant_keeps_the_verdict_of_its_system(seed):
+    name, word, verdict = play_variant(seed)
+    assert verdict.word == word, f"{name}: {verdict}"
