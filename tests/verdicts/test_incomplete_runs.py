@@ -107,7 +107,7 @@ TESTS = {
     "a refused step is no fault": Way(
         "passed", "", PAIR + "import pytest; a.stop(); pytest.raises(Exception, a.pause, seconds=1)"
     ),
-    "a program exits with an error later": Way("passed", "", LATE),
+    "a program exits with an error later": Way("undecided", "a crash or the result of a job", LATE),
     "assert undecided": Way(
         "undecided", "too long", JUDGE + "assert Verdict(undecided=('too long',)), 'why'"
     ),

@@ -26,6 +26,8 @@ _LOG_STREAM = re.compile(r"/dev/std(out|err)|/(dev|proc/\w+)/fd/[12]")
 _RECORD = re.compile(r'\{\s*"antithesis_assert"\s*:\s*')
 _SDK_RECORD = re.compile(r'\{\s*"antithesis_\w+"\s*:')
 """Matches any record of the SDK. A working SDK begins with the record of its version."""
+_GO_SDK_ERROR = "[* antithesis-sdk-go *]"
+"""The prefix with which the Go SDK logs that it cannot write."""
 
 
 class _AssertionRecord(msgspec.Struct, frozen=True):
@@ -96,13 +98,18 @@ def _finding(line: Line, record: _AssertionRecord) -> Finding:
 
 def _outcomes_of_silent_containers(run: RunObservations, users: Collection[str]) -> Iterator[CheckOutcome]:
     """Yield an outcome for each container that names a file for the SDK, but has printed no record."""
+    # An entrypoint can set the variable itself, where Shoal does not see it.
+    lines = _antithesis_output_lines(run.output)
+    files = {line.who: "/dev/stdout" for line in lines if _GO_SDK_ERROR in line.what}
     for program in run.output.programs:
-        name, file = program.container, program.assertion_file
-        if not file or name in users:
+        if program.assertion_file:
+            files[program.container] = program.assertion_file
+    for name, file in files.items():
+        if name in users:
             continue
         if _LOG_STREAM.fullmatch(file):
             reason = (
-                f"the Antithesis SDK in {name} wrote nothing to {file}, and may be unable to open it: "
+                f"the Antithesis SDK in {name} wrote nothing to the log, and may be unable to open it: "
                 "give it a file, and print that with `tail -F` (docs/search.md)"
             )
         else:

@@ -26,10 +26,12 @@ def played(*lines):
         (sdk_line("Unreachable", "a"), "failed"),
         (sdk_line("AlwaysOrUnreachable", "a"), "failed"),
         (f"loading ... {HELD}{BROKEN} done", "failed"),
+        (sdk_line("Always", "a", condition=[1]), "passed"),
+        (sdk_line("Always", "a", condition=[]), "failed"),
         (BROKEN[:60], "undecided"),
         ("[* antithesis-sdk-go *] Failed to truncate file at /dev/stdout: invalid argument", "undecided"),
     ],
-    ids=range(10),
+    ids=range(12),
 )
 def test_each_kind_of_line_gives_its_verdict(line, word):
     assert played(line).verdict.word == word
@@ -42,8 +44,12 @@ def test_a_broken_assertion_is_reported_once_with_its_place():
 
 @pytest.mark.parametrize(
     ("file", "line", "word"),
-    [("/sdk.json", "ready", "undecided"), ("/sdk.json", HELD, "passed"), ("/dev/stdout", "ready", "passed")],
-    ids=["unread file", "printed file", "no assertion"],
+    [
+        ("/sdk.json", "ready", "undecided"),
+        ("/sdk.json", HELD, "passed"),
+        ("/dev/stdout", "ready", "undecided"),
+    ],
+    ids=["unread file", "printed file", "silent SDK"],
 )
 def test_a_file_that_nothing_prints_is_no_pass(file, line, word):
     keys = f"on: node-2, environment: {{ANTITHESIS_SDK_LOCAL_OUTPUT: {file}}}"

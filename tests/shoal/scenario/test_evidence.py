@@ -107,7 +107,9 @@ def test_a_run_that_checked_nothing_is_undecided(text, reason):
 
 @pytest.mark.parametrize("script", ["echo hello; exit 1", "true", "sleep 2; exit 1"])
 def test_a_program_that_has_run_may_end(script):
-    assert played(app(script) + "lasts: 3s\n" + NO_PANIC).verdict.word == "passed"
+    text = app(script) + "lasts: 3s\n" + NO_PANIC
+    assert played(text).verdict.word == ("passed" if script == "true" else "undecided")
+    assert played("may_crash: [app]\n" + text).verdict.word == "passed"
 
 
 TWO = "containers: {aa: {on: node-1, publish: ['80:80']}, bb: {on: node-2, command: ['true']}}\n"

@@ -38,7 +38,7 @@ def played(*steps, rest=""):
 def test_heal_ends_every_fault_and_the_run_does_not_wait_for_its_time(fault, ids):
     scenario, result = played(f"{{at: 1s, {fault}, for: 90s}}", f"{{at: 3s, do: heal, ids: {ids}}}", ANSWERS)
     assert result.verdict, result.verdict
-    assert result.lasted_s < 15
+    assert result.lasted_s < 15 + scenario.settle_s
     (effect,) = result.faults
     assert (effect.id, effect.ended_by) == ("step-0", "heal")
     assert 3 <= effect.ended < 5
