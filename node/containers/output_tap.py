@@ -29,6 +29,7 @@ def subscribe_to_container_output(
     The temporary containers of `docker build` are left out. Call this function before the node starts.
     """
     signalled: set[str] = set()
+    unhealthy_tasks: set[str] = set()
 
     def subscribe_to_container(container: ContainerRecord, instance: ContainerInstance) -> None:
         if BUILD_LABEL not in container.spec.labels:
@@ -47,7 +48,12 @@ def subscribe_to_container_output(
         elif event.action == "die":
             code, ended = int(event.attributes["exitCode"]), records.get(event.actor)
             is_out_of_memory = ended is not None and ended.state.out_of_memory
-            report(Ended(event.actor, now(), code, event.actor in signalled, is_out_of_memory))
+            is_stopped, is_unhealthy = event.actor in signalled, event.actor in unhealthy_tasks
+            unhealthy_tasks.discard(event.actor)
+            report(Ended(event.actor, now(), code, is_stopped, is_out_of_memory, is_unhealthy))
+        elif event.action == "health_status: unhealthy" and event.actor not in signalled:
+            if (unhealthy := records.get(event.actor)) is not None and unhealthy.spec.task:
+                unhealthy_tasks.add(event.actor)
         elif event.action == "destroy":
             signalled.discard(event.actor)
         elif event.action == "health_status: healthy":

@@ -52,6 +52,8 @@ class Ended(msgspec.Struct, frozen=True, tag=True, array_like=True):
     is_stopped: bool = False
     """The engine has sent it a signal to end it."""
     is_out_of_memory: bool = False
+    is_unhealthy: bool = False
+    """It is a task of a service, and was stopped because its health check failed."""
 
 
 class Healthy(msgspec.Struct, frozen=True, tag=True, array_like=True):

@@ -8,6 +8,31 @@ import shoal
 from shoal.report.summary import summary
 from shoal.scenario.files.load import parse
 from shoal.simulator.play import play
+from tests.verdicts.systems import (
+    AWAITS_FILE,
+    CALLS_WEB,
+    CRASHED,
+    CUT,
+    DELAY,
+    END,
+    NO_PINGS,
+    PANIC,
+    PAUSE_DB,
+    PAUSE_WEB,
+    PINGS,
+    STILL_FAIL,
+    TOLERATED,
+    UNREACHABLE,
+    UPDATE,
+    breaks,
+    by_port,
+    exits_once,
+    run_in,
+    served,
+    serves_and,
+    step,
+    with_service,
+)
 from tests.verdicts.test_automatic_checks import (
     CALLS_DB,
     CORRUPT,
@@ -22,50 +47,68 @@ from tests.verdicts.test_automatic_checks import (
     system,
 )
 
-
-def serves_and(script):
-    return f"{SERVE} & {script}"
-
-
-def exits_once(after_s, first="true", how="echo the state is invalid >&2; exit 1"):
-    """Return a server that runs ``first``, exits after a time, and works from its second start."""
-    return restarts_as(SERVE, serves_and(f"{first}; sleep {after_s}; {how}"))
-
-
-def breaks(after_s, first="true"):
-    """Return a server that closes its port after a time, and keeps running."""
-    return f"{first}; timeout {after_s} {SERVE}; sleep 9999"
-
-
-def served(script, *timeline, scripts=None, **keys):
-    """Return a system with traffic to `web`. ``scripts`` are those of further containers, or of `db`."""
-    fields = json.loads(system(script, *timeline, **{"traffic": [FETCH], "lasts": "8s"} | keys))
-    for name, text in (scripts or {}).items():
-        fields["containers"][name] = fields["containers"]["probe"] | {"command": ["sh", "-c", text]}
-    return json.dumps(fields)
-
-
-def step(do, at="3s", **keys):
-    return {"at": at, "do": do, **keys}
-
-
-def run_in(container, script, at="3s", do="exec"):
-    return step(do, at, container=container, command=["sh", "-c", script])
-
-
-PANIC = "echo panic: boom >&2; exit 2"
-CALLS_WEB = "sleep 1; ping -c1 -W1 web; sleep 9999"
-PINGS = "while true; do ping -c1 -W1 {} >/dev/null 2>&1; sleep 0.5; done"
-PAUSE_DB = step("pause", container="db") | {"for": "1s"}
-PAUSE_WEB = PAUSE_DB | {"container": "web"}
-CUT = step("partition") | {"for": "2s"}
-UNREACHABLE = step("expect", "6s", to="web", reachable=False) | {"from": "probe"}
-NO_PINGS = step("loss", "5s", rate=1, containers=["db"]) | {"for": "3s"}
-AWAITS_FILE = serves_and("while ! test -f /tmp/end; do sleep 0.2; done; rm /tmp/end; exit {}")
-END = run_in("web", "touch /tmp/end")
-CRASHED, TOLERATED, STILL_FAIL = "web has crashed", "waived by `may_exit`: web has ended", "still fail"
-
 CASES = {
+    "a delay leaves no dead connection": (
+        served(exits_once(20, CALLS_DB), DELAY, lasts="22s"),
+        "failed",
+        CRASHED,
+    ),
+    "it breaks long after a callee's stop": (
+        served(breaks(20, CALLS_DB), STOP_DB, lasts="22s"),
+        "undecided",
+        "might have worked without",
+    ),
+    "it waits long for its first start": (
+        served(restarts_as(SERVE, f"{CALLS_DB}; sleep 40; exit 1"), lasts="44s"),
+        "passed",
+        "while the system was starting",
+    ),
+    "it has served on a published port": (by_port(served(exits_once(5, CALLS_DB))), "failed", CRASHED),
+    "its port breaks beside a stop": (
+        by_port(served(breaks(5), STOP_DB, scripts={"probe": PINGS.format("db")})),
+        "failed",
+        STILL_FAIL,
+    ),
+    "a replica has served, and exits": (
+        with_service(
+            serves_and(f"{CALLS_DB}; sleep 6; exit 1"),
+            may_stay_down=["api"],
+            traffic=[FETCH | {"to": "api", "may_stay_broken": True}],
+        ),
+        "failed",
+        "api.1 has crashed",
+    ),
+    "a good update is the last step": (with_service(SERVE, UPDATE), "passed", ""),
+    "a bad update is the last step": (
+        with_service(f'test -z "$BAD" && {SERVE}; sleep 999', UPDATE),
+        "failed",
+        STILL_FAIL,
+    ),
+    "an update makes tasks unhealthy": (
+        with_service(SERVE, UPDATE, spec={"healthcheck": {"test": 'test -z "$BAD"', "interval": "1s"}}),
+        "failed",
+        "was stopped as unhealthy",
+    ),
+    "a service is removed": (
+        with_service(SERVE, step("remove-service", service="api")),
+        "passed",
+        "api.2 is down",
+    ),
+    "an update cannot start": (
+        with_service(SERVE, UPDATE | {"command": ["typo"]}, spec={"replicas": 1}),
+        "failed",
+        STILL_FAIL,
+    ),
+    "a service is scaled to nothing": (
+        with_service(SERVE, step("scale", service="api", replicas=0)),
+        "passed",
+        "api.2 is down",
+    ),
+    "it breaks after it was scaled down": (
+        with_service(breaks(6), step("scale", service="api", replicas=1)),
+        "undecided",
+        "might have worked without",
+    ),
     "a callee is paused": (served(exits_once(5, CALLS_DB), PAUSE_DB), "passed", TOLERATED),
     "a stranger is paused": (served(exits_once(5), PAUSE_DB), "failed", CRASHED),
     "the fault comes after the exit": (
@@ -383,6 +426,22 @@ def test_the_common_recipe_explains_an_exit_but_no_panic(how, keys, word):
     chaos = [{"containers": ["web"], "without": ["kill", "restart"]}]
     result = play(parse(served(exits_once(8, how=how), chaos=chaos, lasts="15s", **keys))).result
     assert result.verdict.word == word, result.verdict
+
+
+def test_the_host_that_relays_a_call_is_a_dependency():
+    fields = json.loads(
+        with_service(
+            SERVE,
+            step("kill", node="node-3") | {"for": "2s"},
+            spec={"publish": ["8080:80"]},
+            nodes=3,
+            traffic=[FETCH],
+        )
+    )
+    fields["containers"]["web"]["command"][2] = exits_once(4, "sleep 2; wget -qO- 192.168.65.4:8080")
+    result = play(parse(json.dumps(fields))).result
+    assert result.verdict
+    assert 'web has ended after "node-3 loses its power' in result.allowed[0]
 
 
 def test_a_script_answers_only_for_the_exit_that_it_has_seen(jails):

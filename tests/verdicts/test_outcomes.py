@@ -9,8 +9,8 @@ from shoal.report.summary import summary
 from shoal.scenario.files.load import parse
 from shoal.scenario.results.outcomes import Claim, merge_outcomes, verdict_of
 from shoal.simulator.play import play
+from tests.verdicts.systems import run_in
 from tests.verdicts.test_automatic_checks import FETCH, KILL, NUMBER, SERVE, SET, STOP_DB, system, watch
-from tests.verdicts.test_excuses import run_in
 from tests.verdicts.variants import SYSTEMS
 
 CLAIM = Claim("no crash", "web")
@@ -60,10 +60,14 @@ def test_a_passed_run_lists_all_that_was_checked():
 def test_no_subject_lacks_an_outcome(name, text, word):
     scenario = parse(text)
     checks = play(scenario).result.as_json()["checks"]
+    tasks = [
+        f"{service}.{slot + 1}"
+        for service, spec in scenario.services.items()
+        for slot in range(spec.replicas)
+    ]
     for check in ("no crash", "comes back"):
-        assert sorted(entry["subject"] for entry in checks if entry["check"] == check) == sorted(
-            scenario.containers
-        )
+        subjects = [entry["subject"] for entry in checks if entry["check"] == check]
+        assert sorted(subjects) == sorted([*scenario.containers, *tasks])
     with_traffic = {
         entry["subject"].partition(",")[0] for entry in checks if entry["check"] == "works at the end"
     }

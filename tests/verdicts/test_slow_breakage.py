@@ -53,7 +53,7 @@ CASES = {
     "it waits twice for a slow dependency": (
         system(f"test -f /tmp/3 && {SERVE}; {COUNT_STARTS}; sleep 40; {REFUSED}", KILL, lasts="90s"),
         "passed",
-        "has ended 2 times after",
+        "has ended 2 times, first after",
     ),
     "it may crash now and then": (
         system("sleep 8; echo panic: boom; exit 2", lasts="9s", may_crash=True),

@@ -15,6 +15,7 @@ from concurrent.futures import ProcessPoolExecutor
 from shoal.scenario.files.load import parse
 from shoal.simulator.play import play
 from tests.verdicts import test_automatic_checks, test_excuses, test_slow_breakage
+from tests.verdicts.systems import PINGS
 
 SYSTEMS = [
     (name, text, word)
@@ -77,7 +78,7 @@ def add_bystanders(fields, rng):
     place = {"on": own_host if is_alone else rng.choice(("node-1", "node-2")), "network": network}
     containers = {
         server: place | {"image": "nginx", "restart": "always"},
-        client: place | {"command": ["sh", "-c", test_excuses.PINGS.format(server)], "restart": "always"},
+        client: place | {"command": ["sh", "-c", PINGS.format(server)], "restart": "always"},
     }
     lasts = {"for": f"{rng.uniform(0.6, 1.5):.2f}s"}
     job = place | {"command": ["sleep", "1"]}

@@ -31,6 +31,11 @@ class ContainerState(NamedTuple):
     """The output of its health check, if that has just failed."""
     is_health_starting: bool = False
 
+    @property
+    def is_final(self) -> bool:
+        """Whether nothing will start the program again."""
+        return self.status in ("exited", "dead", "removed")
+
 
 class Pending(NamedTuple):
     """The answer that a program must be watched for longer, at least until ``until``."""
@@ -63,10 +68,12 @@ class ComebackCheck:
         program, state = self.program, self.state
         if program.aborted:
             return self._claim.unchecked(crashes.describe_abort(program))
-        if not program.exits and not program.was_healthy:
+        if not program.exits and not program.was_healthy and state.status:
             return self._claim.held("it ran all the time")
         if program.is_listed_in(self.facts.scenario.may_stay_down):
             return self._claim.waived("`may_stay_down`", f"{program.name} need not be up at the end")
+        if self.facts.is_simulated and self._is_restarted_server and self.facts.now < self.due:
+            return Pending("it has only just started", self.due)
         if program.exits and (outcome := self._judge_intended_end()):
             return outcome
         if not state.status:
@@ -84,9 +91,10 @@ class ComebackCheck:
         return excuses.reach_of(self.facts, self.program.name)
 
     @property
-    def _is_final(self) -> bool:
-        """Whether nothing will start the program again."""
-        return self.state.status in ("exited", "dead", "removed")
+    def _is_restarted_server(self) -> bool:
+        program = self.program
+        is_used = program.is_server or self.facts.scenario.judge or self._reach.clients
+        return bool(program.exits and program.is_running and (is_used or self._failures))
 
     @property
     def _failures(self) -> list[ProgramExit]:
@@ -109,13 +117,13 @@ class ComebackCheck:
                 if is_stopped_for_good and not program.is_running:
                     return self._claim.waived(str(fault), is_down)
         expected = facts.expectation_of(program, last)
-        if expected and (self._is_final or (expected.covers_error and self._failures)):
+        if expected and (self.state.is_final or (expected.covers_error and self._failures)):
             return self._claim.waived(expected.stated_by, is_down)
         if not self._failures:
             return None
-        if self._is_final and (declared := crashes.declaration_of_exit(facts, program, last)):
+        if self.state.is_final and (declared := crashes.declaration_of_exit(facts, program, last)):
             return self._claim.waived(declared, is_down)
-        return self._judge_exit_without_error(last) if last.code == 0 else None
+        return self._judge_exit_without_error(last) if last.code == 0 and not last.is_unhealthy else None
 
     def _judge_exit_without_error(self, last: ProgramExit) -> CheckOutcome | None:
         """Return the outcome of a finished job, or None for a server that has given up with exit code 0."""
@@ -133,7 +141,7 @@ class ComebackCheck:
             return finished
         if excuses.is_during_fault(facts, self._reach, last.at, AT_ONCE_LIVE_S):
             return None
-        if not self._is_final:  # some servers exit regularly, to be restarted
+        if not self.state.is_final:  # some servers exit regularly, to be restarted
             return finished
         return self._claim.unchecked(
             f"the server {program.name} {last}. It may have finished, or have given up: "
@@ -144,8 +152,7 @@ class ComebackCheck:
         """Return until when a running program must stay up, to show that it is in no crash loop."""
         facts, program = self.facts, self.program
         # A job can be a loop that never waits, beside which no virtual time passes.
-        is_used = program.is_server or facts.scenario.judge or self._reach.clients
-        if not program.exits or (facts.is_simulated and not (is_used or self._failures)):
+        if not program.exits or (facts.is_simulated and not self._is_restarted_server):
             return -math.inf
         if program.is_listed_in(facts.scenario.may_crash):
             return running_since + UP_S
@@ -158,7 +165,7 @@ class ComebackCheck:
                 uptime_s = max(uptime_s, min(WATCH_S_MAX, 2 * end.ran_s))
             if end.started >= calm_since and self._failures[1:]:  # it is in a loop, however slow
                 uptime_s = max(uptime_s, end.ran_s + UP_S)
-        return max(running_since + uptime_s, self.due if facts.is_simulated else -math.inf)
+        return running_since + uptime_s
 
     def _judge_health(self, uptime_s: float) -> CheckOutcome | Pending:
         facts, program, state = self.facts, self.program, self.state
@@ -167,9 +174,7 @@ class ComebackCheck:
                 return self._claim.held("it ran all the time, and is healthy")
             return self._claim.held(f"it was watched for {uptime_s:.0f} s after its last start")
         text = f"it was healthy, but its health check now fails ({state.health_failure})"
-        excuse = excuses.excuse_for_outage(
-            facts, self._reach, min(facts.now, self.due - facts.scenario.settle_s)
-        )
+        excuse = excuses.excuse_for_bad_health(facts, self._reach)
         if excuse is None or not excuse.is_certain:
             if state.is_health_starting:
                 return Pending(f"{text}, and Docker still counts it as starting")
@@ -184,7 +189,7 @@ class ComebackCheck:
         program = self.program
         if program.running_since is not None:
             return Pending("it has only just started", self._watched_until(program.running_since))
-        if not self._is_final or not program.exits:
+        if not self.state.is_final or not program.exits:
             return Pending(f"it is {self.state.status}")
         if self.state.error:  # the start came after the exit, so a stall in between can be its cause
             return self._violated(f"it cannot be started: {self.state.error}", self.facts.now, "no start")
@@ -199,8 +204,13 @@ class ComebackCheck:
             return self._claim.waived(
                 "a request to its host", f"{program.name} was stopped at {last.at:z.1f} s"
             )
+        if program.swarm_service:
+            return self._claim.unchecked(
+                f"no task has replaced {program.name} after {faults[-1]}: see `docker service ps`, "
+                f"or write `may_stay_down: [{program.swarm_service}]`"
+            )
         text = f"it went down with {min(program.nodes)}, and has no `restart:` policy that starts it again"
-        if program.is_helper or program.swarm_service:
+        if program.is_helper:
             return self._claim.waived(str(faults[-1]), f"{program.name} is down: {text}")
         return self._violated(text, last.at, "no restart policy", is_certain=True)
 
@@ -217,7 +227,7 @@ class ComebackCheck:
         if excuse is not None and excuse.is_certain:
             return self._excused(excuse, text)
         # Docker waits up to a minute between restarts, so only a start after `settle` shows a crash loop.
-        if not self._is_final and last.started < self.due:
+        if not self.state.is_final and last.started < self.due:
             return Pending(text)
         was_never_up = crashes.exits_while_starting(facts, program) == list(program.exits)
         if was_never_up and program.failed_start and not program.is_in_project:
@@ -226,7 +236,7 @@ class ComebackCheck:
             )
         may_be_result = crashes.may_be_result_of_job(facts, program, last)
         is_own_end = may_be_result or not excuses.explanation_of_exit(facts, program, last)
-        if self._is_final and is_own_end and program.is_listed_in(facts.scenario.may_crash):
+        if self.state.is_final and is_own_end and program.is_listed_in(facts.scenario.may_crash):
             return self._claim.waived("`may_crash`", f"{program.name} is down")
         if may_be_result:
             return self._claim.unchecked(crashes.describe_unclear_end(program, last))

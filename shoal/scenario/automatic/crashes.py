@@ -24,7 +24,7 @@ AT_ONCE_S, AT_ONCE_LIVE_S = 1.0, 2.0
 UP_S = 5.0
 """A program that has run for this long counts as up, unless requests or health checks can tell."""
 STARTING_S = 30.0
-"""For so long after its first start, a program may find that its dependencies are not ready."""
+"""For so long after its first start, a program that nothing probes may still wait for its dependencies."""
 _WORST_FIRST = ("violated", "unchecked", "waived")
 
 
@@ -34,16 +34,17 @@ def check_no_crash(facts: Facts, program: Program) -> CheckOutcome:
     errors = [end for end in program.exits if is_error_exit(facts, program, end)]
     at_start = set(exits_while_starting(facts, program))
     outcomes = [_judge_exit(facts, program, [end], is_starting=end in at_start) for end in errors]
-    for state in _WORST_FIRST:
-        worst = [end for end, outcome in zip(errors, outcomes, strict=True) if outcome.state == state]
-        if worst:
-            return _judge_exit(facts, program, worst, is_starting=worst[0] in at_start)
+    if not any(outcome.state == "violated" for outcome in outcomes):
         if program.aborted:
             return claim.unchecked(describe_abort(program))
         if len(program.exits) >= EXITS_MAX:
             return claim.unchecked(
                 f"{program.name} has exited {EXITS_MAX:,} times, which is the limit: make the run shorter"
             )
+    for state in _WORST_FIRST:
+        worst = [end for end, outcome in zip(errors, outcomes, strict=True) if outcome.state == state]
+        if worst:
+            return _judge_exit(facts, program, worst, is_starting=worst[0] in at_start)
     return claim.held()
 
 
@@ -63,6 +64,8 @@ def _judge_exit(
     key = "may_crash"
     if (is_starting or explanation) and not is_signal:
         when = f"after {explanation}" if explanation else "while the system was starting"
+        if alike[1:]:
+            ended += ", first"
         if end.at >= 0 and not program.is_listed_in(scenario.may_exit):
             return claim.violated(_finding(facts, program, [end], f"{ended} {when}: it {end}", "may_exit"))
         if not _is_forbidden_panic(facts, program, end):
@@ -71,7 +74,8 @@ def _judge_exit(
                     f"{name} {end}. Shoal cannot tell a crash from a dependency that was not ready: "
                     f"give {name} a health check or traffic, or write `may_crash: [{program.name_in_keys}]`"
                 )
-            return claim.waived("`may_exit`", f"{ended} {when}: it {end}")
+            waiver = "`may_exit` (the default)" if scenario.may_exit is True else "`may_exit`"
+            return claim.waived(waiver, f"{ended} {when}: it {end}")
         key = "may_panic"
     if may_crash:
         return claim.waived("`may_crash`", crashed)
@@ -88,7 +92,7 @@ def is_error_exit(facts: Facts, program: Program, end: ProgramExit) -> bool:
         return True
     if program.aborted or was_taken_down(facts, program, end):
         return False
-    return end.code != 0
+    return end.code != 0 or end.is_unhealthy
 
 
 def was_taken_down(facts: Facts, program: Program, end: ProgramExit) -> bool:
@@ -124,7 +128,7 @@ def exits_while_starting(facts: Facts, program: Program) -> list[ProgramExit]:
     exits = []
     for end in program.exits:
         has_called = any(call.at <= end.at + CLOCK_ERROR_S for call in facts.calls_of[program.name])
-        may_have_waited = has_called and end.at - program.exits[0].started < STARTING_S
+        may_have_waited = has_called and (program.is_probed or end.at - program.exits[0].started < STARTING_S)
         is_at_once = end.ran_s < (AT_ONCE_S if facts.is_simulated else AT_ONCE_LIVE_S)
         is_early = end.at < 0 or is_at_once or may_have_waited
         if end.is_stopped or not is_early or (end.at >= 0 and program.has_worked(end.started, end)):
@@ -166,7 +170,7 @@ def _is_retried_job(program: Program) -> bool:
 def _had_come_up(program: Program, end: ProgramExit) -> bool:
     if program.has_worked(end.started, end):
         return True
-    return not (program.worked_at or program.was_healthy) and end.ran_s >= UP_S
+    return not program.is_probed and end.ran_s >= UP_S
 
 
 def _is_forbidden_panic(facts: Facts, program: Program, end: ProgramExit) -> bool:

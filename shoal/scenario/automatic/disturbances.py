@@ -17,7 +17,15 @@ from shoal.scenario.faults.record import Fault
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model, swarm_steps
 from shoal.scenario.schema.descriptions import describe_step
-from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep, StoreMemberLostStep
+from shoal.scenario.schema.fault_steps import (
+    ClockSkewStep,
+    DelayStep,
+    DuplicateStep,
+    PartitionStep,
+    ReorderStep,
+    SlowNodeStep,
+    StoreMemberLostStep,
+)
 from shoal.scenario.schema.step import FaultStep
 
 PlayedStep = tuple[model.AnyStep, StepResult]
@@ -48,6 +56,8 @@ def disturbance_of_fault(facts: Facts, fault: Fault) -> Disturbance:
         case StoreMemberLostStep():
             return disturbance
         case FaultStep():
+            is_harmless = isinstance(step, DelayStep | SlowNodeStep | ReorderStep | DuplicateStep)
+            disturbance = replace(disturbance, breaks_connections=not is_harmless)
             return _with_targets_of_network_fault(facts, step, disturbance)
         case model.LifecycleStep() | model.DiskStep():
             targets = facts.programs_named(step.container) | _programs_on(facts, [step.node])
@@ -59,6 +69,16 @@ def disturbance_of_fault(facts: Facts, fault: Fault) -> Disturbance:
         case model.DamageStep():
             return replace(disturbance, targets=facts.programs_named(step.container))
     raise AssertionError(f"{type(step).__name__} is no fault")
+
+
+def disturbances_of_relays(facts: Facts, fault: Fault, disturbance: Disturbance) -> Iterator[Disturbance]:
+    """Yield a fault of hosts once more for the users of the routing mesh, whose calls any host may relay."""
+    step = fault.step
+    hits_host = isinstance(step, model.LifecycleStep) and bool(step.node)
+    hits_links = isinstance(step, FaultStep) and not (step.containers or step.to)
+    callers = frozenset(contact.caller for contact in facts.contacts if contact.uses_routing_mesh)
+    if callers and (hits_host or hits_links):
+        yield replace(disturbance, targets=callers, takes_down=False, touches_callees=False)
 
 
 def _programs_on(facts: Facts, nodes: Sequence[str]) -> frozenset[str]:
@@ -84,13 +104,14 @@ def _with_targets_of_network_fault(facts: Facts, step: FaultStep, disturbance: D
     planes = set(step.planes or step.default_planes())
     acts_within_hosts = not planes.isdisjoint({Plane.CONTAINERS, Plane.NAMES, Plane.PORTS, Plane.BALANCERS})
     targets = set()
-    for caller, callee, _, is_lookup_only in facts.contacts:
+    for contact in facts.contacts:
+        caller, callee = contact.caller, contact.callee
         ends = {caller, callee}
         is_in_scope = any(ends <= side | other and ends & side and ends & other for side, other in sides)
         crosses_hosts = len(facts.programs[caller].nodes | facts.programs[callee].nodes) > 1
         if is_in_scope and (crosses_hosts or acts_within_hosts):
             targets.add(caller)
-            if planes & _PACKET_PLANES and not is_lookup_only:
+            if planes & _PACKET_PLANES and not contact.is_lookup_only:
                 targets.add(callee)
     return replace(disturbance, targets=frozenset(targets), touches_callees=False)
 
@@ -128,7 +149,9 @@ def disturbances_of_steps(facts: Facts, steps: Iterable[PlayedStep]) -> list[Dis
             case model.ConnectStep(fails=""):
                 bring_back(done, step.container, step.network)
             case swarm_steps.SwarmStep(fails=""):
-                disturbances += _first_stops_after(done.what, done.began, _tasks_changed_by(facts, step))
+                replaces = isinstance(step, swarm_steps.UpdateServiceStep | swarm_steps.RollbackStep)
+                tasks = _tasks_changed_by(facts, step)
+                disturbances += _first_stops_after(done.what, done.began, tasks, replaces=replaces)
     return [*disturbances, *away.values()]
 
 
@@ -147,13 +170,18 @@ def _tasks_changed_by(facts: Facts, step: swarm_steps.SwarmStep) -> list[Program
     return []
 
 
-def _first_stops_after(what: str, began: float, programs: Iterable[Program]) -> Iterator[Disturbance]:
-    """Yield a disturbance for each program that the engine has stopped since a request, until its restart."""
+def _first_stops_after(
+    what: str, began: float, programs: Iterable[Program], *, replaces: bool = False
+) -> Iterator[Disturbance]:
+    """Yield a disturbance for each program that the engine has stopped since a request.
+
+    It is permanent if the program is still down, unless the request ``replaces`` what it stops.
+    """
     for program in programs:
         stops = [end for end in program.exits if end.is_stopped and end.at >= began - CLOCK_ERROR_S]
         if stops:
             is_gone = stops[0] == program.exits[-1] and not program.is_running
-            ended = math.inf if is_gone else stops[0].at
+            ended = math.inf if is_gone and not replaces else stops[0].at
             targets = frozenset({program.name})
             yield Disturbance(what=what, began=began, ended=ended, targets=targets, takes_down=True)
 

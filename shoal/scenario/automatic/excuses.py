@@ -9,7 +9,9 @@ disturbance explains only an exit that follows soon, and leaves a lasting outage
 from __future__ import annotations
 
 import math
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
+from operator import attrgetter
 from signal import Signals
 from typing import NamedTuple
 
@@ -87,7 +89,7 @@ def stopping_command(facts: Facts, program: Program, end: ProgramExit) -> Distur
         if command.signals and program.name in command.targets:
             if end.code - 128 in command.signals or not (end.code in FATAL_SIGNALS or end.is_panic):
                 return command
-        elif end.code in ORDERLY_CODES and not end.is_out_of_memory:
+        elif end.code in ORDERLY_CODES and not (end.is_out_of_memory or end.is_unhealthy):
             senders = {program.name, *facts.callers_of(frozenset({program.name}), end.at)}
             if senders & command.targets and not is_during_fault(
                 facts, reach_of(facts, program.name), end.at
@@ -99,14 +101,17 @@ def stopping_command(facts: Facts, program: Program, end: ProgramExit) -> Distur
 def explanation_of_exit(facts: Facts, program: Program, end: ProgramExit) -> Disturbance | None:
     """Return the latest fault that explains an exit, or else the end of a dependency, or else None."""
     reach = reach_of(facts, program.name, until=end.at)
-    for fault in reversed(facts.faults):
-        if fault.began <= end.at + CLOCK_ERROR_S and _explains_exit(facts, fault, reach, program, end):
+    begun_count = bisect_right(facts.faults, end.at + CLOCK_ERROR_S, key=attrgetter("began"))
+    for fault in reversed(facts.faults[:begun_count]):
+        if _explains_exit(facts, fault, reach, program, end):
             return fault
     for name in sorted(reach.dependencies - {program.name}):
         other = facts.programs[name]
-        earlier = [other_end for other_end in other.exits if 0 <= other_end.at < end.at]
-        if earlier and _explains_exit(facts, loss := _loss_of(other, earlier[-1]), reach, program, end):
-            return loss
+        latest = bisect_left(other.exits, end.at, key=attrgetter("at")) - 1
+        if latest >= 0 and other.exits[latest].at >= 0:
+            loss = _loss_of(other, latest)
+            if _explains_exit(facts, loss, reach, program, end):
+                return loss
     return None
 
 
@@ -121,14 +126,15 @@ def _explains_exit(
     was_restarted = disturbance.takes_down and program.name in disturbance.targets
     # A dead connection is noticed only at its next use, however late that is.
     has_old_connections = end.started < disturbance.ended and not was_restarted
-    if has_old_connections and facts.calls_of[program.name]:
+    if has_old_connections and disturbance.breaks_connections and facts.calls_of[program.name]:
         return True
     return not program.has_worked(disturbance.began if was_restarted else disturbance.ended, end)
 
 
-def _loss_of(program: Program, end: ProgramExit) -> Disturbance:
+def _loss_of(program: Program, exit_index: int) -> Disturbance:
     """Return a program's exit as a disturbance of its callers, which lasts until the program's next start."""
-    starts = [later.started for later in program.exits if later.at > end.at]
+    end, *following = program.exits[exit_index : exit_index + 2]
+    starts = [later.started for later in following]
     if program.running_since is not None:
         starts.append(program.running_since)
     return Disturbance(
@@ -153,7 +159,15 @@ def _accepted_losses(facts: Facts) -> Iterator[Disturbance]:
             or program.is_listed_in(scenario.may_stay_down)
             or (not last.is_stopped and facts.expectation_of(program, last))
         ):
-            yield _loss_of(program, last)
+            yield _loss_of(program, len(program.exits) - 1)
+
+
+def excuse_for_bad_health(facts: Facts, reach: Reach) -> Excuse | None:
+    """Return the permanent change that explains an outage whose beginning is unknown, or None."""
+    changes = [fault for fault in facts.faults if fault.is_permanent or fault.may_last]
+    changes += _accepted_losses(facts)
+    excuses = [Excuse(change, reach.depends_on(change)) for change in changes if reach.includes(change)]
+    return max(excuses, key=attrgetter("is_certain"), default=None)
 
 
 def excuse_for_outage(
@@ -178,11 +192,19 @@ def excuse_for_outage(
         if change.began > since + CLOCK_ERROR_S:
             if reach.depends_on(change) and change.began < recovered_by:  # it has cut the recovery short
                 doubt = Excuse(change, is_certain=False)
-        elif reach.depends_on(change):
+            continue
+        is_prompt = since <= change.began + aftermath_s(facts)
+        if is_prompt and reach.depends_on(change) and not _has_left_replicas(facts, change):
             return Excuse(change, is_certain=True)
-        elif since <= change.began + aftermath_s(facts):
+        if is_prompt or reach.depends_on(change):
             doubt = Excuse(change, is_certain=False)
     return doubt
+
+
+def _has_left_replicas(facts: Facts, change: Disturbance) -> bool:
+    """Return whether a change has only taken tasks from swarm services that still run."""
+    running = {program.swarm_service for program in facts.programs.values() if program.is_running} - {""}
+    return all(facts.programs[name].swarm_service in running for name in change.targets)
 
 
 def is_repeated_crash(facts: Facts, exits: Sequence[ProgramExit]) -> bool:

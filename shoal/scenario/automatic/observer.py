@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 
 from msgspec import structs
@@ -15,7 +15,7 @@ from shoal.scenario.automatic.crashes import check_no_crash
 from shoal.scenario.automatic.disturbances import ApiRequest, PlayedStep
 from shoal.scenario.automatic.facts import ExpectedEnd, Facts
 from shoal.scenario.automatic.probes import RecoveryProber
-from shoal.scenario.automatic.programs import contacts_between_programs, hostname_of, programs_of_run
+from shoal.scenario.automatic.programs import Successes, contacts_between_programs, programs_of_run
 from shoal.scenario.automatic.watch_rules import check_never_falls
 from shoal.scenario.automatic.wording import with_context, with_last_error
 from shoal.scenario.docker.client import DockerClient
@@ -142,7 +142,7 @@ class ProgramObserver:
             scenario=scenario,
             is_simulated=self.testbed.world == "simulated",
             now=self.testbed.now(),
-            programs=programs_of_run(scenario, output, self.docker.containers, self._success_times()),
+            programs=programs_of_run(scenario, output, self.docker.containers, self._successes(steps)),
             contacts=contacts_between_programs(output),
             expected_ends=[*disturbances.ends_expected_by(steps), *seen_ends],
             stalls=[(stall.began, stall.ended) for stall in self.parties.troubles if not stall.is_load],
@@ -154,7 +154,8 @@ class ProgramObserver:
         faults = disturbances.disturbances_of_steps(facts, steps)
         for fault in self.faults.faults.values():
             if fault.why != "refusal" and not fault.is_armed:
-                faults.append(disturbances.disturbance_of_fault(facts, fault))
+                disturbance = disturbances.disturbance_of_fault(facts, fault)
+                faults += [disturbance, *disturbances.disturbances_of_relays(facts, fault, disturbance)]
         for request in self.script.requests:
             faults += disturbances.disturbances_of_request(facts, request)
         commands = [
@@ -166,22 +167,22 @@ class ProgramObserver:
             commands.append(disturbances.disturbance_of_command(facts, command, command.at, ended))
         return replace(facts, faults=sorted(faults, key=lambda fault: fault.began), commands=commands)
 
-    def _success_times(self) -> dict[str, list[float]]:
-        """Return when each name has answered a request, and when an operation in it has succeeded."""
-        times: dict[str, list[float]] = {}
-        # The kernel answers a ping, whatever the program does.
-        targets = [hostname_of(spec.to) if spec.kind == "fetch" else "" for spec in self.scenario().traffic]
+    def _successes(self, steps: list[PlayedStep]) -> Iterator[Successes]:
+        times: dict[tuple[str, str], list[float]] = {}
+        specs = self.scenario().traffic
         for sample in self.traffic.samples:
-            if sample.ok:
-                times.setdefault(targets[sample.traffic], []).append(sample.ended)
-        for step, done in self.steps():
-            if isinstance(step, model.ExpectStep) and step.fetches and not (done.problem or done.is_skipped):
-                times.setdefault(hostname_of(step.fetches), []).append(done.ended)
+            spec = specs[sample.traffic]
+            if sample.ok and spec.kind == "fetch":  # the kernel answers a ping, whatever the program does
+                times.setdefault((spec.source_containers[0], spec.to), []).append(sample.ended)
         for workload in self.traffic.workloads:
             for operation in workload.recording_so_far.operations:
                 if operation.outcome == "ok":
-                    times.setdefault(operation.container, []).append(operation.ended)
-        return times
+                    times.setdefault(("", operation.container), []).append(operation.ended)
+        for (source, target), moments in times.items():
+            yield Successes(source, target, moments)
+        for step, done in steps:
+            if isinstance(step, model.ExpectStep) and step.fetches:
+                yield Successes(step.source, step.fetches, [done.ended], is_regular=False)
 
 
 def _exit_count(facts: Facts) -> int:

@@ -21,15 +21,17 @@ from shoal.scenario.automatic.watch_rules import check_same_at_end
 from shoal.scenario.automatic.works_again import Attempt, TrafficCheck, checks_of_reads
 from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.commands import last_line
+from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.observers.watches import WatchRecorder
 from shoal.scenario.results.outcomes import CheckOutcome
 from shoal.scenario.results.result import Sample
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.schema.swarm_steps import RemoveServiceStep, SwarmStep
 from shoal.scenario.workload.clients import WorkloadRunner
 from shoal.scenario.workload.traffic import BackgroundTrafficRunner
 from shoal.scenario.worlds.last_error import LENGTH_MAX
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.scenario.worlds.testbed import StepFailed, Testbed
 
 POLL_S = 0.5
 QUIET_S = 6.0
@@ -62,7 +64,8 @@ class RecoveryProber:
             programs = [
                 program for program in facts.programs.values() if not (only_restarts and program.is_running)
             ]
-            checks = await asyncio.gather(*(self._inspect(facts, program) for program in programs))
+            updating = await self._services_being_updated(facts)
+            checks = await asyncio.gather(*(self._inspect(facts, program, updating) for program in programs))
             answers = {check.program.name: check.outcome_so_far() for check in checks}
             pending = {name: answer for name, answer in answers.items() if isinstance(answer, Pending)}
             if not pending or facts.now >= self._due + BACKOFF_MAX_S + 2 * WATCH_S_MAX:
@@ -74,7 +77,29 @@ class RecoveryProber:
             next_look = min(answer.until for answer in pending.values())
             await self.testbed.sleep_until(max(next_look, self.testbed.now() + POLL_S))
 
-    async def _inspect(self, facts: Facts, program: Program) -> ComebackCheck:
+    async def _services_being_updated(self, facts: Facts) -> set[str]:
+        """Return the services in which the swarm is still carrying out a step."""
+        steps = [step for step in facts.scenario.timeline if isinstance(step, SwarmStep)]
+        if not steps:
+            return set()
+        removed = {step.service for step in steps if isinstance(step, RemoveServiceStep)}
+        running = {program.swarm_service for program in facts.programs.values() if program.is_running}
+        swarm, updating = SwarmClient(self.testbed, self.docker.living), set()
+        for service in sorted(running - {""}):
+            try:
+                state = await swarm.read_service_state(service)
+                is_changing = bool(state.outdated) and state.update not in ("paused", "rollback_paused")
+            except StepFailed:  # it was removed, or no manager is left to change it
+                is_changing = service in removed
+            if is_changing:
+                updating.add(service)
+        return updating
+
+    async def _inspect(self, facts: Facts, program: Program, updating: set[str]) -> ComebackCheck:
+        if program.swarm_service in updating:
+            return ComebackCheck(
+                facts, program, ContainerState("", "its service is being updated"), self._due
+            )
         return ComebackCheck(facts, program, await self._read_state(facts, program), self._due)
 
     async def _read_state(self, facts: Facts, program: Program) -> ContainerState:
@@ -151,9 +176,8 @@ class RecoveryProber:
             ],
             round_size=2 * spec.client_count,
         )
-        # In these cases, the workload's own outcome says whether its writes work.
         if recording.stopped or not any(attempt.ok for attempt in writes.attempts):
-            return []
+            return []  # then the check of its history is unchecked, and says why
         outcomes = [await self._repeat(writes, write)] if spec.recovery is None else []
         return [*outcomes, *(reads.outcome() for reads in checks_of_reads(writes, recording.operations))]
 
@@ -170,7 +194,8 @@ class RecoveryProber:
             if not (latest.ok or has_said):
                 self.say(f"{spec.name} does not work again yet: it has {spec.settle_s:g} s more (`settle`)")
                 has_said = True
-            if has_said and check.outcome().state != "held":
+            # A quick series of successes could fit between two outages.
+            if check.has_failed_since_faults() and check.outcome().state != "held":
                 await self.testbed.sleep_until(latest.began + min(max(spec.every_s, POLL_S), 2 * POLL_S))
         return check.outcome()
 

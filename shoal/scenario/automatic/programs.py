@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import math
 import re
 from bisect import bisect_left
-from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 from shoal.scenario.docker.commands import TrackedContainer
 from shoal.scenario.schema import model
@@ -40,6 +41,8 @@ class Program:
     was_healthy: bool = False
     worked_at: Sequence[float] = ()
     """The sorted times of the successful requests to it, and of the successful operations in it."""
+    is_probed: bool = False
+    """Whether a health check, or traffic that only this program answers, shows when it is up."""
     failed_start: str = ""
     aborted: str = ""
     last_lines: tuple[str, ...] = ()
@@ -71,13 +74,23 @@ class Program:
         return bisect_left(self.worked_at, since) < bisect_left(self.worked_at, end.at)
 
 
+class Successes(NamedTuple):
+    """The times at which requests from a container to a target, or operations in a container, succeeded."""
+
+    source: str
+    target: str
+    times: Sequence[float]
+    is_regular: bool = True
+    """False for the single request of a step."""
+
+
 def programs_of_run(
     scenario: model.Scenario,
     output: ContainerOutput,
     containers: Mapping[str, TrackedContainer],
-    successes: Mapping[str, Sequence[float]],
+    successes: Iterable[Successes],
 ) -> dict[str, Program]:
-    """Return the programs of a run by name. ``successes`` has the times at which each name has worked."""
+    """Return the programs of a run by name."""
     histories: dict[str, list[MainProcessSummary]] = {}
     for process in output.programs:
         histories.setdefault(_program_name(process), []).append(process)
@@ -86,13 +99,32 @@ def programs_of_run(
         name: _merge_containers(name, history, containers.get(name), used)
         for name, history in histories.items()
     }
-    holders = Counter(alias for program in programs.values() for alias in program.aliases)
-    for name, program in programs.items():
-        # A success under a shared name does not tell which replica has answered.
-        own_names = [alias for alias in program.aliases if holders[alias] == 1]
-        times = sorted(at for alias in own_names for at in successes.get(alias, ()))
-        programs[name] = replace(program, worked_at=times)
+    contacts = contacts_between_programs(output)
+    for source, target, times, is_regular in successes:
+        servers = servers_of(programs, contacts, source, target)
+        for server in (programs[name] for name in servers):
+            # Any replica may have answered. They start alike, but one of them can fail to come up again.
+            until = server.exits[0].at if len(servers) > 1 and server.exits else math.inf
+            programs[server.name] = replace(
+                server,
+                is_server=True,
+                is_probed=server.is_probed or (is_regular and len(servers) == 1),
+                worked_at=sorted([*server.worked_at, *(at for at in times if at < until)]),
+            )
     return programs
+
+
+def servers_of(
+    programs: Mapping[str, Program], contacts: Iterable[Contact], source: str, target: str
+) -> frozenset[str]:
+    """Return the programs behind the name, address or URL to which a container sends requests."""
+    host, port = _host_and_port(target)
+    spellings = {host.lower(), f"{host}:{port}"}
+    named = {name for name, program in programs.items() if program.is_named(host)}
+    called = {
+        contact.callee for contact in contacts if contact.caller == source and contact.called_as & spellings
+    }
+    return frozenset(called or named)
 
 
 def contacts_between_programs(output: ContainerOutput) -> list[Contact]:
@@ -108,7 +140,14 @@ def contacts_between_programs(output: ContainerOutput) -> list[Contact]:
 
 def hostname_of(target: str) -> str:
     """Return the host name in the target of a request, such as "web" in "http://web:8000/path"."""
-    return re.split(r"[:/]", target.split("://", 1)[-1], maxsplit=1)[0]
+    return _host_and_port(target)[0]
+
+
+def _host_and_port(target: str) -> tuple[str, str]:
+    authority = target.split("://", 1)[-1].partition("/")[0]
+    if found := re.fullmatch(r"(\[.*\]|[^:]*):(\d+)", authority):
+        return found[1].strip("[]"), found[2]
+    return authority.strip("[]"), "80"
 
 
 def _program_name(process: MainProcessSummary) -> str:
@@ -136,6 +175,7 @@ def _merge_containers(
         exits=tuple(sorted((end for process in history for end in process.exits), key=lambda end: end.at)),
         running_since=latest.running_since,
         was_healthy=was_healthy,
+        is_probed=was_healthy,
         failed_start=latest.failed_start,
         aborted=latest.aborted,
         last_lines=latest.last_lines,

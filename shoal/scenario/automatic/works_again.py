@@ -13,7 +13,7 @@ from typing import Literal, NamedTuple
 from shoal.judge.verdict import Finding
 from shoal.scenario.automatic import excuses
 from shoal.scenario.automatic.facts import Facts
-from shoal.scenario.automatic.programs import hostname_of
+from shoal.scenario.automatic.programs import hostname_of, servers_of
 from shoal.scenario.automatic.wording import with_context, with_last_error
 from shoal.scenario.results.outcomes import WORKS_AGAIN, CheckOutcome, Claim
 from shoal.scenario.results.workload_result import OperationResult
@@ -86,6 +86,11 @@ class TrafficCheck:
             return claim.unchecked(f"{name} does not work again, but the simulation has aborted a program")
         return claim.violated(self._finding(said))
 
+    def has_failed_since_faults(self) -> bool:
+        """Return whether an attempt has failed after the last fault."""
+        calm_since = excuses.calm_since(self.facts, self._reach)
+        return any(not attempt.ok and attempt.began >= calm_since for attempt in self.attempts)
+
     def is_outdated(self) -> bool:
         """Return whether a server has restarted, and so may have broken while Shoal was watching it."""
         servers = (self.facts.programs[name] for name in self._reach.dependencies)
@@ -101,8 +106,13 @@ class TrafficCheck:
 
     @cached_property
     def _servers(self) -> frozenset[str]:
-        """The programs that the target names. For an address or a workload, the senders stand for them."""
-        return self.facts.programs_named(hostname_of(self.spec.to)) or self._senders
+        """The programs that answer. For a workload, its own containers stand for them."""
+        if self.spec.model:
+            return self._senders
+        return (
+            servers_of(self.facts.programs, self.facts.contacts, self.sources[0], self.spec.to)
+            or self._senders
+        )
 
     @cached_property
     def _reach(self) -> excuses.Reach:
@@ -185,7 +195,8 @@ class TrafficCheck:
         for command in filter(reach.includes, facts.commands):
             if command.began <= self._broke_at and self._worked_at <= command.ended + COMMAND_EFFECT_S:
                 # A command in a client may have closed the server on purpose, or may have hit a bug.
-                if not command.targets.isdisjoint(facts.with_dependencies(self._servers)):
+                is_in_server = not command.targets.isdisjoint(facts.with_dependencies(self._servers))
+                if is_in_server:
                     return excuses.Excuse(command, is_certain=True)
                 excuse = excuse or excuses.Excuse(command, is_certain=False)
         return excuse

@@ -22,6 +22,8 @@ TROUBLES_MAX = 1000
 """The most stalls that are recorded. Further stalls only extend the last record."""
 SWARM = "end"
 """The subject of the finding that Shoal's swarm has not recovered."""
+SWARM_PARTS = ("tables", "names", "containers")
+"""The causes of that finding. They distinguish it from a finding about a container that is named "end"."""
 
 
 @dataclass(slots=True)
@@ -132,7 +134,7 @@ class FailureCauseClassifier:
         if finding.kind == "invariant":
             return self.tests_programs and finding.subject not in self._named
         return self.tests_programs and (
-            finding.kind == "crash" or (finding.kind, finding.subject) == ("recovery", SWARM)
+            finding.kind == "crash" or (finding.kind == "recovery" and finding.cause in SWARM_PARTS)
         )
 
     def _discount(self, finding: Finding, *, is_history: bool) -> DiscountedFinding | None:

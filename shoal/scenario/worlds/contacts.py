@@ -5,7 +5,7 @@ from __future__ import annotations
 from bisect import bisect_right, insort
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain, product
-from operator import itemgetter
+from operator import attrgetter, itemgetter
 from typing import NamedTuple
 
 from shoal.node.model.contact_events import Called, ContactEvent, Label, Labelled, Overflowed, Sought
@@ -26,6 +26,10 @@ class Contact(NamedTuple):
     """When the caller first tried, in seconds since the start."""
     is_lookup_only: bool = False
     """Whether the caller has only asked for the callee's name, and has never sent it a packet."""
+    called_as: frozenset[str] = frozenset()
+    """The names and addresses that the caller has used. A published port is written as ADDRESS:PORT."""
+    uses_routing_mesh: bool = False
+    """Whether the caller has used a swarm's published port, so that a third host may relay its packets."""
 
 
 class _Moment(NamedTuple):
@@ -91,18 +95,25 @@ class ContactCollector:
         inputs = self._size, len(unanswered), names, start
         if inputs == self._joined[0]:
             return self._joined[1]
-        pairs: dict[tuple[str, str], tuple[float, bool]] = {}
-        for caller, callee, at, is_lookup in chain(self._sharing(), self._calling(self._calls + unanswered)):
+        pairs: dict[tuple[str, str], Contact] = {}
+        for contact in chain(self._sharing(), self._calling(self._calls + unanswered)):
+            caller, callee = contact.caller, contact.callee
             if caller not in names or callee not in names or names[caller] == names[callee]:
                 continue
             pair = names[caller], names[callee]
             if pair not in pairs and len(pairs) >= CONTACTS_MAX:
                 self.gap = self.gap or f"only {CONTACTS_MAX:,} pairs of containers are recorded"
                 break
-            first, was_lookup = pairs.get(pair, (at, True))
-            pairs[pair] = min(first, at), was_lookup and is_lookup
-        contacts = (Contact(*pair, at - start, is_lookup) for pair, (at, is_lookup) in pairs.items())
-        self._joined = inputs, tuple(sorted(contacts, key=lambda contact: (contact.at, contact)))
+            known = pairs.get(pair, contact)
+            pairs[pair] = Contact(
+                *pair,
+                at=min(known.at, contact.at),
+                is_lookup_only=known.is_lookup_only and contact.is_lookup_only,
+                called_as=known.called_as | contact.called_as,
+                uses_routing_mesh=known.uses_routing_mesh or contact.uses_routing_mesh,
+            )
+        contacts = (contact._replace(at=contact.at - start) for contact in pairs.values())
+        self._joined = inputs, tuple(sorted(contacts, key=attrgetter("at", "caller", "callee")))
         return self._joined[1]
 
     def _sharing(self) -> Iterator[Contact]:
@@ -123,6 +134,8 @@ class ContactCollector:
             holders, is_lookup = self._holders[label], label[0] == "name"
             if label[0] == "address":  # its latest holder, or else the first one to come
                 holders = [holders[max(0, bisect_right(holders, call.moment, key=itemgetter(0)) - 1)]]
+            called_as = frozenset({_as_written(label, call.targets)})
+            uses_mesh = label[0] == "port" and " " not in label[1]
             networks = self._networks.get(call.namespace, set())
             callers = self._holders.get(("namespace", call.namespace), ())
             for _, holder in holders:
@@ -130,4 +143,12 @@ class ContactCollector:
                     continue
                 callees = self._holders.get(("namespace", self._namespaces.get(holder, holder)), ())
                 for (_, caller), (_, callee) in product(callers, callees):
-                    yield Contact(caller, callee, call.moment.at, is_lookup)
+                    yield Contact(caller, callee, call.moment.at, is_lookup, called_as, uses_mesh)
+
+
+def _as_written(label: Label, asked: tuple[Label, ...]) -> str:
+    """Return the label by which a call has found its callee, as it stands in the host part of a URL."""
+    if label[0] != "port":
+        return label[1].rpartition(" ")[2]
+    address, _, port = next(value for kind, value in asked if kind == "port").partition(" ")
+    return f"{address}:{port.partition('/')[0]}"

@@ -31,6 +31,8 @@ class ProgramExit(NamedTuple):
     wrote_stderr_last: bool = False
     """Whether the last output of this run went to stderr."""
     last_line: str = ""
+    is_unhealthy: bool = False
+    """Whether the swarm has ended it because its health check failed."""
 
     @property
     def ran_s(self) -> float:
@@ -51,6 +53,8 @@ class ProgramExit(NamedTuple):
     def __str__(self) -> str:
         if self.code in FATAL_SIGNALS:
             how = f"died of {FATAL_SIGNALS[self.code]}"
+        elif self.is_unhealthy:
+            how = "was stopped as unhealthy"
         elif self.is_out_of_memory:
             how = "ran out of memory"
         else:
