@@ -2,6 +2,9 @@
 
 import json
 
+from shoal.report.summary import summary
+from shoal.scenario.files.load import parse
+from shoal.simulator.play import play
 from tests.verdicts.test_automatic_checks import (
     FETCH,
     SERVE,
@@ -72,3 +75,10 @@ def with_service(script, *timeline, spec=None, **keys):
     api = {"image": "nginx", "network": "app", "replicas": 2, "command": ["sh", "-c", script]}
     api |= {"constraints": ["node.hostname==node-2"], **(spec or {})}
     return served(SERVE, *timeline, services={"api": api}, **{"traffic": [FETCH | {"to": "api"}]} | keys)
+
+
+def assert_verdict(text, word, said):
+    """Play a scenario, and assert its verdict and a part of its summary."""
+    result = play(parse(text)).result
+    printed = "\n".join(summary(parse(text), result))
+    assert (result.verdict.word, said in printed) == (word, True), printed

@@ -1,11 +1,10 @@
-"""A fault, a step or an expectation excuses only what it can have caused, or what it states."""
+"""A fault, a step or an expectation excuses only the exits that it can have caused, or that it states."""
 
 import json
 
 import pytest
 
 import shoal
-from shoal.report.summary import summary
 from shoal.scenario.files.load import parse
 from shoal.simulator.play import play
 from tests.verdicts.systems import (
@@ -15,16 +14,13 @@ from tests.verdicts.systems import (
     CUT,
     DELAY,
     END,
-    NO_PINGS,
     PANIC,
     PAUSE_DB,
     PAUSE_WEB,
     PINGS,
-    STILL_FAIL,
     TOLERATED,
     UNREACHABLE,
-    UPDATE,
-    breaks,
+    assert_verdict,
     by_port,
     exits_once,
     run_in,
@@ -37,7 +33,6 @@ from tests.verdicts.test_automatic_checks import (
     CALLS_DB,
     CORRUPT,
     FETCH,
-    FORGETS_PAGE,
     KILL,
     KILL_DB,
     NEEDS_DB,
@@ -48,67 +43,6 @@ from tests.verdicts.test_automatic_checks import (
 )
 
 CASES = {
-    "a delay leaves no dead connection": (
-        served(exits_once(20, CALLS_DB), DELAY, lasts="22s"),
-        "failed",
-        CRASHED,
-    ),
-    "it breaks long after a callee's stop": (
-        served(breaks(20, CALLS_DB), STOP_DB, lasts="22s"),
-        "undecided",
-        "might have worked without",
-    ),
-    "it waits long for its first start": (
-        served(restarts_as(SERVE, f"{CALLS_DB}; sleep 40; exit 1"), lasts="44s"),
-        "passed",
-        "while the system was starting",
-    ),
-    "it has served on a published port": (by_port(served(exits_once(5, CALLS_DB))), "failed", CRASHED),
-    "its port breaks beside a stop": (
-        by_port(served(breaks(5), STOP_DB, scripts={"probe": PINGS.format("db")})),
-        "failed",
-        STILL_FAIL,
-    ),
-    "a replica has served, and exits": (
-        with_service(
-            serves_and(f"{CALLS_DB}; sleep 6; exit 1"),
-            may_stay_down=["api"],
-            traffic=[FETCH | {"to": "api", "may_stay_broken": True}],
-        ),
-        "failed",
-        "api.1 has crashed",
-    ),
-    "a good update is the last step": (with_service(SERVE, UPDATE), "passed", ""),
-    "a bad update is the last step": (
-        with_service(f'test -z "$BAD" && {SERVE}; sleep 999', UPDATE),
-        "failed",
-        STILL_FAIL,
-    ),
-    "an update makes tasks unhealthy": (
-        with_service(SERVE, UPDATE, spec={"healthcheck": {"test": 'test -z "$BAD"', "interval": "1s"}}),
-        "failed",
-        "was stopped as unhealthy",
-    ),
-    "a service is removed": (
-        with_service(SERVE, step("remove-service", service="api")),
-        "passed",
-        "api.2 is down",
-    ),
-    "an update cannot start": (
-        with_service(SERVE, UPDATE | {"command": ["typo"]}, spec={"replicas": 1}),
-        "failed",
-        STILL_FAIL,
-    ),
-    "a service is scaled to nothing": (
-        with_service(SERVE, step("scale", service="api", replicas=0)),
-        "passed",
-        "api.2 is down",
-    ),
-    "it breaks after it was scaled down": (
-        with_service(breaks(6), step("scale", service="api", replicas=1)),
-        "undecided",
-        "might have worked without",
-    ),
     "a callee is paused": (served(exits_once(5, CALLS_DB), PAUSE_DB), "passed", TOLERATED),
     "a stranger is paused": (served(exits_once(5), PAUSE_DB), "failed", CRASHED),
     "the fault comes after the exit": (
@@ -245,11 +179,6 @@ CASES = {
         "failed",
         "did not come back",
     ),
-    "it breaks within settle": (
-        served(restarts_as(breaks(12)), KILL, settle="15s", lasts="12s"),
-        "failed",
-        STILL_FAIL,
-    ),
     "its loop is slower than any wait": (
         system(restarts_as(f"sleep 200; {CORRUPT}"), KILL, lasts="410s"),
         "undecided",
@@ -270,70 +199,10 @@ CASES = {
         "undecided",
         "It may have finished",
     ),
-    "it needs a stopped callee": (
-        served(breaks(5, CALLS_DB), STOP_DB),
-        "passed",
-        'waived by "docker stop db" at 3.0 s: the requests',
-    ),
-    "its callee is started again": (
-        served(breaks(5, CALLS_DB), STOP_DB, step("start", "4s", container="db")),
-        "failed",
-        STILL_FAIL,
-    ),
-    "it has outlived a stopped callee": (
-        served(f"{CALLS_DB}; {FORGETS_PAGE}", STOP_DB, KILL | {"at": "7s"}),
-        "failed",
-        STILL_FAIL,
-    ),
-    "it may need a stopped client": (
-        served(breaks(5), STOP_DB, scripts={"db": CALLS_WEB}),
-        "undecided",
-        "might have worked without",
-    ),
-    "its client has another, stopped server": (
-        served(breaks(5), STOP_DB, scripts={"probe": PINGS.format("db")}),
-        "failed",
-        STILL_FAIL,
-    ),
-    "it breaks, and a stranger finishes": (
-        served(breaks(5), scripts={"db": "sleep 4"}),
-        "failed",
-        STILL_FAIL,
-    ),
-    "the sender is stopped": (served(SERVE, STOP_DB | {"container": "probe"}), "passed", "the requests of"),
-    "it is disconnected": (
-        served(SERVE, step("disconnect", container="web", network="app")),
-        "passed",
-        "the requests of",
-    ),
-    "it is connected again": (
-        served(
-            breaks(4),
-            step("disconnect", container="web", network="app"),
-            step("connect", "5s", container="web", network="app"),
-        ),
-        "failed",
-        STILL_FAIL,
-    ),
-    "a stranger cannot reach it": (
-        served(breaks(3), NO_PINGS, UNREACHABLE | {"from": "db"}),
-        "failed",
-        STILL_FAIL,
-    ),
-    "it is unreachable only during its kill": (
-        served(FORGETS_PAGE, KILL | {"for": "5s"}, UNREACHABLE),
-        "failed",
-        STILL_FAIL,
-    ),
     "unreachable does not mean crashed": (
         served(exits_once(3), UNREACHABLE, restart="no"),
         "failed",
         CRASHED,
-    ),
-    "it is expected to be unreachable": (
-        served(exits_once(3), UNREACHABLE, restart="no", may_crash=True),
-        "passed",
-        "the requests of",
     ),
     "a command shuts it down": (served(AWAITS_FILE.format(143), END, restart="no"), "passed", "web is down"),
     "a command makes it crash": (served(AWAITS_FILE.format(1), END), "failed", CRASHED),
@@ -352,65 +221,23 @@ CASES = {
         "failed",
         CRASHED,
     ),
-    "a command ran long before it broke": (
-        served(breaks(8), run_in("web", "true", "1s"), lasts="10s"),
+    "a delay leaves no dead connection": (
+        served(exits_once(20, CALLS_DB), DELAY, lasts="22s"),
         "failed",
-        STILL_FAIL,
+        CRASHED,
     ),
-    "a client's command may have broken it": (
-        served(breaks(4), run_in("probe", "true")),
-        "undecided",
-        "might have worked without",
-    ),
-    "a command's fault lasts": (
-        served(breaks(8), run_in("web", "true", do="command"), lasts="10s"),
+    "it waits long for its first start": (
+        served(restarts_as(SERVE, f"{CALLS_DB}; sleep 40; exit 1"), lasts="44s"),
         "passed",
-        "the requests of",
+        "while the system was starting",
     ),
-    "a command's fault is long over": (
-        served(breaks(18), run_in("web", "true", do="command"), lasts="20s"),
-        "failed",
-        STILL_FAIL,
-    ),
-    "only some requests work again": (
-        served(
-            restarts_as(f"while true; do timeout 2 {SERVE}; sleep 2; done"),
-            KILL,
-            traffic=[FETCH | {"settle": "8s"}],
-            lasts="12s",
-        ),
-        "failed",
-        STILL_FAIL,
-    ),
-    "only some requests have ever worked": (
-        served(
-            f"while true; do timeout 2 {SERVE}; sleep 2; done",
-            KILL | {"at": "9s"},
-            traffic=[FETCH | {"settle": "8s"}],
-            lasts="12s",
-        ),
-        "passed",
-        "",
-    ),
-    "the kill comes before the first request": (
-        served(FORGETS_PAGE, KILL | {"at": "0s"}),
-        "undecided",
-        "have never worked",
-    ),
-    "a wrong port in a test of the swarm": (
-        served(SERVE, judge=[], traffic=[FETCH | {"to": "web:81"}]),
-        "undecided",
-        "have never worked",
-    ),
+    "it has served on a published port": (by_port(served(exits_once(5, CALLS_DB))), "failed", CRASHED),
 }
 
 
 @pytest.mark.parametrize("name", CASES)
 def test_a_scenario(name):
-    text, word, said = CASES[name]
-    result = play(parse(text)).result
-    printed = "\n".join(summary(parse(text), result))
-    assert (result.verdict.word, said in printed) == (word, True), printed
+    assert_verdict(*CASES[name])
 
 
 @pytest.mark.parametrize(

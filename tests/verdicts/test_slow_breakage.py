@@ -3,9 +3,7 @@
 import pytest
 
 import shoal
-from shoal.report.summary import summary
-from shoal.scenario.files.load import parse
-from shoal.simulator.play import play
+from tests.verdicts.systems import assert_verdict
 from tests.verdicts.test_automatic_checks import (
     CALLS_DB,
     CORRUPT,
@@ -98,10 +96,7 @@ CASES = {
 
 @pytest.mark.parametrize("name", CASES)
 def test_a_scenario(name):
-    text, word, said = CASES[name]
-    result = play(parse(text)).result
-    printed = "\n".join(summary(parse(text), result))
-    assert (result.verdict.word, said in printed) == (word, True), printed
+    assert_verdict(*CASES[name])
 
 
 @pytest.mark.parametrize(("closes", "word"), [(True, "passed"), (False, "failed")])

@@ -14,12 +14,12 @@ from concurrent.futures import ProcessPoolExecutor
 
 from shoal.scenario.files.load import parse
 from shoal.simulator.play import play
-from tests.verdicts import test_automatic_checks, test_excuses, test_slow_breakage
+from tests.verdicts import test_automatic_checks, test_excuses, test_outages, test_slow_breakage
 from tests.verdicts.systems import PINGS
 
 SYSTEMS = [
     (name, text, word)
-    for module in (test_automatic_checks, test_slow_breakage, test_excuses)
+    for module in (test_automatic_checks, test_slow_breakage, test_excuses, test_outages)
     for name, (text, word, _) in module.CASES.items()
     if word != "undecided"
 ]
