@@ -142,6 +142,26 @@ CASES = {
         "died of SIGABRT",
     ),
     "it is killed from within": (served(exits_once(5, how="exit 137")), "failed", CRASHED),
+    "it is killed after a client's command": (
+        served(exits_once(4, how="exit 137"), run_in("probe", "true")),
+        "failed",
+        CRASHED,
+    ),
+    "it is killed long after a command": (
+        served(exits_once(7, how="exit 137"), run_in("web", "true")),
+        "failed",
+        CRASHED,
+    ),
+    "it serves after a client's pause, and panics": (
+        served(exits_once(7, how=PANIC), PAUSE_DB, scripts={"db": CALLS_WEB}),
+        "failed",
+        CRASHED,
+    ),
+    "a short pause leaves no dead connection": (
+        served(exits_once(20, CALLS_DB), PAUSE_DB | {"for": "0.1s"}, lasts="22s"),
+        "failed",
+        CRASHED,
+    ),
     "an explained panic": (served(exits_once(5, how=PANIC), PAUSE_WEB), "passed", TOLERATED),
     "a forbidden panic": (
         served(exits_once(5, how=PANIC), PAUSE_WEB, may_panic=False),

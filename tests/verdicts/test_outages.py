@@ -4,7 +4,9 @@ import pytest
 
 from tests.verdicts.systems import (
     CALLS_WEB,
+    DELAY,
     NO_PINGS,
+    PAUSE_WEB,
     PINGS,
     STILL_FAIL,
     UNREACHABLE,
@@ -64,6 +66,41 @@ CASES = {
         served(breaks(5), scripts={"db": "sleep 4"}),
         "failed",
         STILL_FAIL,
+    ),
+    "the sender's host is restarted": (
+        served(SERVE, step("kill", node="node-1") | {"for": "1s"}),
+        "passed",
+        "probe is down",
+    ),
+    "it breaks while the sender's host restarts": (
+        served(breaks(4), step("kill", node="node-1") | {"for": "1s"}),
+        "failed",
+        STILL_FAIL,
+    ),
+    "a stop takes effect during a delay": (
+        served(breaks(6, CALLS_DB), STOP_DB, DELAY | {"at": "5s"}),
+        "passed",
+        "the requests of",
+    ),
+    "a stop may take effect during a pause": (
+        served(breaks(6, CALLS_DB), STOP_DB, PAUSE_WEB | {"at": "5.5s"}),
+        "undecided",
+        "might have worked without",
+    ),
+    "it leaves a network that it does not use": (
+        served(
+            breaks(5),
+            step("connect", "1s", container="web", network="spare"),
+            step("disconnect", container="web", network="spare"),
+            networks={"app": {}, "spare": {}},
+        ),
+        "failed",
+        STILL_FAIL,
+    ),
+    "a command's fault is in the sender": (
+        served(breaks(8), run_in("probe", "true", do="command"), lasts="10s"),
+        "undecided",
+        "might have worked without",
     ),
     "the sender is stopped": (served(SERVE, STOP_DB | {"container": "probe"}), "passed", "the requests of"),
     "it is disconnected": (

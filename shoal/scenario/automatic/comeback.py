@@ -251,9 +251,15 @@ class ComebackCheck:
         of_working_runs = [end for end in failures if program.has_worked(end.started, end)]
         first = of_working_runs[-1] if of_working_runs else failures[0]
         excuse = excuses.excuse_for_outage(self.facts, self._reach, first.at, of_program=program.name)
-        was_killed = len(failures) < len(program.exits)
-        if excuse is not None and was_killed and excuse.disturbance.began < first.started:
-            return excuse._replace(is_certain=False)  # the kill may have damaged its data instead
+        if excuse is None:
+            return None
+        # A kill since then may have damaged its data, and a cluster is meant to outlive a member.
+        was_killed = len(failures) < len(program.exits) and excuse.disturbance.began < first.started
+        has_lost_peer = program.name in self.facts.with_dependencies(
+            excuse.disturbance.targets - {program.name}
+        )
+        if was_killed or (has_lost_peer and first.is_panic):
+            return excuse._replace(is_certain=False)
         return excuse
 
     def _excused(self, excuse: excuses.Excuse, text: str) -> CheckOutcome:

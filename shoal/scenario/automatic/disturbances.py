@@ -29,6 +29,8 @@ from shoal.scenario.schema.fault_steps import (
 from shoal.scenario.schema.step import FaultStep
 
 PlayedStep = tuple[model.AnyStep, StepResult]
+TIMEOUT_S_MIN = 1.0
+"""A pause that is shorter than this makes nobody give up a connection."""
 _PACKET_PLANES = frozenset({Plane.DATA, Plane.CABLE, Plane.CONTAINERS})
 _KILL_COMMAND = re.compile(
     r"(?:^|-c |[;&|(\n] *|(?:busybox|xargs|then|do) )(?:\S*/)?(?:p?kill|killall)(?= |$)"
@@ -44,7 +46,9 @@ class ApiRequest(NamedTuple):
     what: str
     container: str = ""
     """The name or id of the container that it is about, if any."""
-    disconnects: bool = False
+    suspends: str = ""
+    """The word "pause", or the network from which it disconnects the container."""
+    undone_at: float = math.inf
 
 
 def disturbance_of_fault(facts: Facts, fault: Fault) -> Disturbance:
@@ -62,7 +66,10 @@ def disturbance_of_fault(facts: Facts, fault: Fault) -> Disturbance:
         case model.LifecycleStep() | model.DiskStep():
             targets = facts.programs_named(step.container) | _programs_on(facts, [step.node])
             takes_down = isinstance(step, model.KillStep | model.RestartStep)
-            return replace(disturbance, targets=targets, takes_down=takes_down)
+            is_blink = isinstance(step, model.PauseStep) and step.lasts < TIMEOUT_S_MIN
+            return replace(
+                disturbance, targets=targets, takes_down=takes_down, breaks_connections=not is_blink
+            )
         case model.CommandStep():
             may_last = not (step.undo or step.optional)  # the system must outlive the commands of `chaos`
             return replace(disturbance, targets=facts.programs_named(step.container), may_last=may_last)
@@ -140,7 +147,7 @@ def disturbances_of_steps(facts: Facts, steps: Iterable[PlayedStep]) -> list[Dis
         match step:
             case model.StopStep() | model.RemoveStep(fails=""):
                 take_away(done, step.container)
-            case model.DisconnectStep(fails=""):
+            case model.DisconnectStep(fails="") if _may_need(facts, step.container, step.network):
                 take_away(done, step.container, step.network)
             case model.StartStep() | model.RestartStep():
                 bring_back(done, step.container)
@@ -153,6 +160,16 @@ def disturbances_of_steps(facts: Facts, steps: Iterable[PlayedStep]) -> list[Dis
                 tasks = _tasks_changed_by(facts, step)
                 disturbances += _first_stops_after(done.what, done.began, tasks, replaces=replaces)
     return [*disturbances, *away.values()]
+
+
+def _may_need(facts: Facts, name: str, network: str) -> bool:
+    """Return False if a program talks only to containers that it reaches through its other networks."""
+    peers = {contact.callee for contact in facts.calls_of.get(name, ())} | facts.callers_of(frozenset({name}))
+    for peer in peers:
+        networks = facts.programs[peer].networks
+        if network in networks or networks.isdisjoint(facts.programs[name].networks):
+            return True
+    return not peers
 
 
 def _tasks_changed_by(facts: Facts, step: swarm_steps.SwarmStep) -> list[Program]:
@@ -189,9 +206,9 @@ def _first_stops_after(
 def disturbances_of_request(facts: Facts, request: ApiRequest) -> Iterator[Disturbance]:
     """Yield the disturbances of a script's own request: of its container, or else of the swarm's tasks."""
     targets = facts.programs_named(request.container)
+    if request.suspends:
+        yield Disturbance(what=request.what, began=request.at, ended=request.undone_at, targets=targets)
     if targets:
-        ended = math.inf if request.disconnects else request.at
-        yield Disturbance(what=request.what, began=request.at, ended=ended, targets=targets)
         programs = [facts.programs[name] for name in sorted(targets)]
     else:
         programs = [program for program in facts.programs.values() if program.swarm_service]

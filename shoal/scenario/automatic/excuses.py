@@ -21,6 +21,8 @@ from shoal.scenario.worlds.exits import FATAL_SIGNALS, ProgramExit
 
 NOTICE_S = 10.0
 """The time that a program gets at least to notice a disturbance, or to obey a command that stops it."""
+COMMAND_EFFECT_S = 2.0
+"""A server that works for longer than this after a command has not been closed by that command."""
 ORDERLY_CODES = (0, 128 + Signals.SIGINT, 128 + Signals.SIGKILL, 128 + Signals.SIGTERM)
 """The exit codes of a program that was told to stop."""
 
@@ -90,10 +92,11 @@ def stopping_command(facts: Facts, program: Program, end: ProgramExit) -> Distur
             if end.code - 128 in command.signals or not (end.code in FATAL_SIGNALS or end.is_panic):
                 return command
         elif end.code in ORDERLY_CODES and not (end.is_out_of_memory or end.is_unhealthy):
-            senders = {program.name, *facts.callers_of(frozenset({program.name}), end.at)}
-            if senders & command.targets and not is_during_fault(
-                facts, reach_of(facts, program.name), end.at
-            ):
+            is_inside = program.name in command.targets
+            is_in_client = bool(facts.callers_of(frozenset({program.name}), end.at) & command.targets)
+            has_carried_on = program.has_worked(command.ended + COMMAND_EFFECT_S, end)
+            has_other_cause = has_carried_on or is_during_fault(facts, reach_of(facts, program.name), end.at)
+            if (is_inside or (is_in_client and end.code == 0)) and not has_other_cause:
                 return command
     return None
 
@@ -120,6 +123,8 @@ def _explains_exit(
 ) -> bool:
     if not reach.depends_on(disturbance):
         noticed_at = disturbance.began if disturbance.is_permanent else disturbance.ended
+        if end.is_panic and program.has_worked(noticed_at, end):
+            return False
         return reach.includes(disturbance) and end.at <= noticed_at + aftermath_s(facts)
     if end.at <= disturbance.ended + aftermath_s(facts):
         return True
@@ -166,7 +171,12 @@ def excuse_for_bad_health(facts: Facts, reach: Reach) -> Excuse | None:
     """Return the permanent change that explains an outage whose beginning is unknown, or None."""
     changes = [fault for fault in facts.faults if fault.is_permanent or fault.may_last]
     changes += _accepted_losses(facts)
-    excuses = [Excuse(change, reach.depends_on(change)) for change in changes if reach.includes(change)]
+    last_fault_at = max((fault.began for fault in temporary_faults(facts, reach)), default=-math.inf)
+    excuses = [
+        Excuse(change, reach.depends_on(change) and change.began >= last_fault_at)
+        for change in changes
+        if reach.includes(change)
+    ]
     return max(excuses, key=attrgetter("is_certain"), default=None)
 
 
@@ -194,17 +204,24 @@ def excuse_for_outage(
                 doubt = Excuse(change, is_certain=False)
             continue
         is_prompt = since <= change.began + aftermath_s(facts)
-        if is_prompt and reach.depends_on(change) and not _has_left_replicas(facts, change):
+        if (
+            is_prompt
+            and reach.depends_on(change)
+            and not _have_replicas(facts, change.targets & reach.dependencies)
+        ):
             return Excuse(change, is_certain=True)
         if is_prompt or reach.depends_on(change):
             doubt = Excuse(change, is_certain=False)
     return doubt
 
 
-def _has_left_replicas(facts: Facts, change: Disturbance) -> bool:
-    """Return whether a change has only taken tasks from swarm services that still run."""
-    running = {program.swarm_service for program in facts.programs.values() if program.is_running} - {""}
-    return all(facts.programs[name].swarm_service in running for name in change.targets)
+def _have_replicas(facts: Facts, lost: frozenset[str]) -> bool:
+    """Return whether each lost program shares a service or an alias with a program that still runs."""
+    survivors = [
+        program for name, program in facts.programs.items() if program.is_running and name not in lost
+    ]
+    served = {alias for program in survivors for alias in program.aliases}
+    return all(not served.isdisjoint(facts.programs[name].aliases) for name in lost)
 
 
 def is_repeated_crash(facts: Facts, exits: Sequence[ProgramExit]) -> bool:

@@ -31,7 +31,7 @@ class Disturbance:
     touches_callees: bool = True
     """False if it affects only some links, so that the targets' other callees notice nothing."""
     breaks_connections: bool = True
-    """False if it only slows down or repeats packets."""
+    """False if connections outlive it, as they outlive a delay."""
     may_last: bool = False
     """Whether it is a command of the user that nothing undoes, so that its effect may be permanent."""
     signals: frozenset[int] = frozenset()

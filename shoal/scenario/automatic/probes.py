@@ -19,7 +19,7 @@ from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.automatic.programs import Program
 from shoal.scenario.automatic.watch_rules import check_same_at_end
 from shoal.scenario.automatic.works_again import Attempt, TrafficCheck, checks_of_reads
-from shoal.scenario.docker.client import DockerClient, error_message, ok
+from shoal.scenario.docker.client import DockerClient, error_message, is_success_or_unchanged, ok
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.observers.watches import WatchRecorder
@@ -144,9 +144,21 @@ class RecoveryProber:
         check = TrafficCheck(
             facts=facts, spec=spec, name=spec.name, sources=spec.source_containers, attempts=attempts
         )
+        if check.outcome().state == "unchecked" and await self._start_sender(facts, check.sources[0]):
+            check = replace(check, facts=await self.read_facts())
         if check.is_outdated():
             check = replace(check, attempts=[*attempts, await send()])
         return [await self._repeat(check, send)]
+
+    async def _start_sender(self, facts: Facts, name: str) -> bool:
+        """Start a helper container again that went down with its host. Return whether that was done."""
+        sender, placed = facts.programs.get(name), self.docker.containers.get(name)
+        if sender is None or placed is None or sender.is_running or not sender.is_helper:
+            return False
+        is_stopped = any(fault.is_permanent and name in fault.targets for fault in facts.faults)
+        if is_stopped or placed.node not in self.docker.ended_nodes:
+            return False
+        return is_success_or_unchanged(await self.docker.change_state(name, "start"))
 
     async def try_workload(self, facts: Facts, workload: WorkloadRunner) -> list[CheckOutcome]:
         """Return the outcomes of a workload that has done its final reads.

@@ -128,13 +128,22 @@ def servers_of(
 
 
 def contacts_between_programs(output: ContainerOutput) -> list[Contact]:
-    """Return the contacts of a run, with the names of programs in place of the names of containers."""
+    """Return the contacts of a run, with the names of programs in place of the names of containers.
+
+    A job that has finished, such as a backup, is no dependency merely because it has shared a volume.
+    """
+    finished = {
+        process.container
+        for process in output.programs
+        if not process.is_running and all(end.code == 0 and not end.is_stopped for end in process.exits)
+    }
     names = {process.container: _program_name(process) for process in output.programs}
     return [
         contact._replace(caller=names[contact.caller], callee=names[contact.callee])
         for contact in output.contacts
         if contact.caller in names and contact.callee in names
         if names[contact.caller] != names[contact.callee]
+        if not (contact.is_sharing_only and finished & {contact.caller, contact.callee})
     ]
 
 

@@ -23,8 +23,6 @@ from shoal.scenario.schema.descriptions import describe_step
 
 IN_A_ROW = 5
 """So many requests must succeed in a row, or one broken replica behind a name would go unnoticed."""
-COMMAND_EFFECT_S = 2.0
-"""Traffic that works for longer than this after a command has not been ended by that command."""
 LASTING_STATUSES = (400, 401, 403, 404, 405, 410)
 """The HTTP error statuses that a slow machine cannot cause."""
 ALLOW = "`may_stay_broken: true` in this traffic"
@@ -187,16 +185,27 @@ class TrafficCheck:
         breaking_faults = [
             fault
             for fault in excuses.temporary_faults(facts, reach)
-            if fault.began <= self._broke_at and fault.ended >= self._worked_at
+            if fault.began <= self._broke_at and fault.ended >= self._worked_at and fault.breaks_connections
         ]
-        if breaking_faults:  # the traffic has outlived the earlier changes, so they are no excuse
-            return excuses.excuse_for_outage(facts, reach, self._broke_at, ignore_before=self._worked_at)
+        servers = facts.with_dependencies(self._servers)
         excuse = excuses.excuse_for_outage(facts, reach, self._broke_at)
+        if breaking_faults:  # the traffic has outlived the earlier changes, but their effect can come late
+            later = excuses.excuse_for_outage(facts, reach, self._broke_at, ignore_before=self._worked_at)
+            was_restarted = any(fault.takes_down for fault in breaking_faults)
+            if later is None and excuse and excuse.is_certain and not was_restarted:
+                return excuse._replace(is_certain=False)
+            excuse = later
+        if excuse and excuse.disturbance.may_last and servers.isdisjoint(excuse.disturbance.targets):
+            excuse = excuse._replace(is_certain=False)
+        if breaking_faults:
+            return excuse
         for command in filter(reach.includes, facts.commands):
-            if command.began <= self._broke_at and self._worked_at <= command.ended + COMMAND_EFFECT_S:
+            if (
+                command.began <= self._broke_at
+                and self._worked_at <= command.ended + excuses.COMMAND_EFFECT_S
+            ):
                 # A command in a client may have closed the server on purpose, or may have hit a bug.
-                is_in_server = not command.targets.isdisjoint(facts.with_dependencies(self._servers))
-                if is_in_server:
+                if not servers.isdisjoint(command.targets):
                     return excuses.Excuse(command, is_certain=True)
                 excuse = excuse or excuses.Excuse(command, is_certain=False)
         return excuse

@@ -144,6 +144,8 @@ class DockerClient(ContainerCommandRunner):
     ) -> Outcome:
         """Connect a container to a network, or disconnect it."""
         path = f"/networks/{quote(network)}/{verb}"
+        if verb == "connect" and network not in self.containers[name].networks:
+            self.containers[name].networks.append(network)
         return await self._testbed.request(self.containers[name].node, "POST", path, {"Container": name})
 
     async def container_addresses(self, name: str) -> tuple[str, ...]:

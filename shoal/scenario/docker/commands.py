@@ -57,6 +57,7 @@ class TrackedContainer:
     node: str
     spec: ScenarioContainer
     networks: list[str] = field(default_factory=list)
+    """The networks that it has joined at any time."""
     expected: bool = True
     """Whether it should be running: it was not stopped or killed, nor lost with its node."""
     service: str = ""

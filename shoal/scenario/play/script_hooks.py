@@ -6,6 +6,7 @@ the script decides what it means, and the failure no longer counts in the run's 
 
 from __future__ import annotations
 
+import math
 import random
 import re
 from collections.abc import Awaitable, Callable, Sequence
@@ -79,12 +80,23 @@ class ScriptActivityTracker:
         """Record that the script has sent a raw Engine API request that changes something."""
         automatic = self._automatic
         automatic.docker.knows_all = False
-        request = ApiRequest(automatic.testbed.now(), f"{method} {path}")
-        if found := re.search(r"/containers/([^/?]+)", path):
-            request = request._replace(container=found[1])
-        elif path.endswith("/disconnect") and isinstance(body, dict):
-            request = request._replace(container=str(body.get("Container", "")), disconnects=True)
-        automatic.script.requests.append(request)
+        now, requests = automatic.testbed.now(), automatic.script.requests
+        found = re.search(r"/(containers|networks)/([^/?]+)/?(\w*)", path)
+        kind, name, action = found.groups() if found else ("", "", "")
+        container, suspended = name, "pause"
+        if kind == "networks":
+            container, suspended = str(body.get("Container", "")) if isinstance(body, dict) else "", name
+        if action in ("connect", "unpause"):
+            for place, earlier in enumerate(list(requests)):
+                if (earlier.container, earlier.suspends, earlier.undone_at) == (
+                    container,
+                    suspended,
+                    math.inf,
+                ):
+                    requests[place] = earlier._replace(undone_at=now)
+        else:
+            suspends = suspended if action in ("disconnect", "pause") else ""
+            requests.append(ApiRequest(now, f"{method} {path}", container, suspends))
 
     def record_command(self, container: str, command: tuple[str, ...], began: float) -> None:
         """Record that the script has run a command in a container, which may have stopped a program."""

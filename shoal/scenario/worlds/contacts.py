@@ -30,6 +30,8 @@ class Contact(NamedTuple):
     """The names and addresses that the caller has used. A published port is written as ADDRESS:PORT."""
     uses_routing_mesh: bool = False
     """Whether the caller has used a swarm's published port, so that a third host may relay its packets."""
+    is_sharing_only: bool = False
+    """Whether the two only share a network namespace or a folder."""
 
 
 class _Moment(NamedTuple):
@@ -111,6 +113,7 @@ class ContactCollector:
                 is_lookup_only=known.is_lookup_only and contact.is_lookup_only,
                 called_as=known.called_as | contact.called_as,
                 uses_routing_mesh=known.uses_routing_mesh or contact.uses_routing_mesh,
+                is_sharing_only=known.is_sharing_only and contact.is_sharing_only,
             )
         contacts = (contact._replace(at=contact.at - start) for contact in pairs.values())
         self._joined = inputs, tuple(sorted(contacts, key=attrgetter("at", "caller", "callee")))
@@ -123,7 +126,8 @@ class ContactCollector:
                 others = holders if kind == "namespace" else self._holders["mounts", value]
                 for (since, one), (other_since, other) in product(holders, others):
                     at = max(since, other_since).at
-                    yield from (Contact(one, other, at), Contact(other, one, at))
+                    yield Contact(one, other, at, is_sharing_only=True)
+                    yield Contact(other, one, at, is_sharing_only=True)
 
     def _calling(self, calls: Iterable[_Call]) -> Iterator[Contact]:
         """Yield the contacts, by id, that calls stand for. A packet belongs to all in its namespace."""

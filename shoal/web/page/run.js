@@ -17,7 +17,9 @@ function checks(run) {
   const row = ({ check, subject, state, detail, waived_by: waiver }) =>
     [subject, check, html`<span class=${STATE_STYLES[state]}>${state}${waiver ? html` by ${prose(waiver)}` : nothing}</span>`, prose(detail)];
   const rows = () => Object.keys(STATE_STYLES).flatMap((state) => outcomes.filter((outcome) => outcome.state === state)).map(row);
-  return outcomes.length ? folded(run.check_counts, () => table(["Subject", "Check", "Outcome", "Detail"], rows())) : nothing;
+  const all = () => table(["Subject", "Check", "Outcome", "Detail"], rows());
+  if (outcomes.some((outcome) => outcome.state !== "held")) return html`<details open><summary>${run.check_counts}</summary>${all()}</details>`;
+  return outcomes.length ? folded(run.check_counts, all) : nothing;
 }
 
 /** Renders a run's result. It does not depend on the playback time, so it is rendered only once. */
