@@ -230,7 +230,7 @@ class ComebackCheck:
         if not self.state.is_final and last.started < self.due:
             return Pending(text)
         was_never_up = crashes.exits_while_starting(facts, program) == list(program.exits)
-        if was_never_up and program.failed_start and not program.is_in_project:
+        if was_never_up and crashes.has_never_started(facts, program) and not program.is_in_project:
             return self._claim.unchecked(
                 f"the program of {program.name_in_keys} never started: {program.failed_start}"
             )

@@ -137,6 +137,13 @@ def exits_while_starting(facts: Facts, program: Program) -> list[ProgramExit]:
     return exits
 
 
+def has_never_started(facts: Facts, program: Program) -> bool:
+    """Return whether a program has failed at each start, beginning before any fault could explain that."""
+    if not (program.failed_start and exits_while_starting(facts, program)):
+        return False
+    return explanation_of_exit(facts, program, program.exits[0]) is None
+
+
 def may_be_result_of_job(facts: Facts, program: Program, end: ProgramExit) -> bool:
     """Return whether an exit code can be the result of a command, as those of `grep` and `ping` are."""
     has_failed = end.code in FATAL_SIGNALS or end.is_panic or end.is_out_of_memory or end.wrote_stderr_last

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 from signal import Signals
 from typing import NamedTuple
@@ -147,7 +147,7 @@ def disturbances_of_steps(facts: Facts, steps: Iterable[PlayedStep]) -> list[Dis
         match step:
             case model.StopStep() | model.RemoveStep(fails=""):
                 take_away(done, step.container)
-            case model.DisconnectStep(fails="") if _may_need(facts, step.container, step.network):
+            case model.DisconnectStep(fails=""):
                 take_away(done, step.container, step.network)
             case model.StartStep() | model.RestartStep():
                 bring_back(done, step.container)
@@ -159,17 +159,27 @@ def disturbances_of_steps(facts: Facts, steps: Iterable[PlayedStep]) -> list[Dis
                 replaces = isinstance(step, swarm_steps.UpdateServiceStep | swarm_steps.RollbackStep)
                 tasks = _tasks_changed_by(facts, step)
                 disturbances += _first_stops_after(done.what, done.began, tasks, replaces=replaces)
-    return [*disturbances, *away.values()]
+    for (container, network), disturbance in away.items():
+        if network and _reaches_all_peers(facts, container, away.keys()):  # only its connections were lost
+            disturbances.append(replace(disturbance, ended=disturbance.began))
+        else:
+            disturbances.append(disturbance)
+    return disturbances
 
 
-def _may_need(facts: Facts, name: str, network: str) -> bool:
-    """Return False if a program talks only to containers that it reaches through its other networks."""
+def _reaches_all_peers(facts: Facts, name: str, disconnected: Collection[tuple[str, str]]) -> bool:
+    """Return whether a program still shares a network with each container that it talks to.
+
+    ``disconnected`` holds (container, network) for each network that a container has left.
+    """
+
+    def networks_of(program: str) -> set[str]:
+        return {
+            network for network in facts.programs[program].networks if (program, network) not in disconnected
+        }
+
     peers = {contact.callee for contact in facts.calls_of.get(name, ())} | facts.callers_of(frozenset({name}))
-    for peer in peers:
-        networks = facts.programs[peer].networks
-        if network in networks or networks.isdisjoint(facts.programs[name].networks):
-            return True
-    return not peers
+    return bool(peers) and all(networks_of(name) & networks_of(peer) for peer in peers)
 
 
 def _tasks_changed_by(facts: Facts, step: swarm_steps.SwarmStep) -> list[Program]:

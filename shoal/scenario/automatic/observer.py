@@ -11,7 +11,7 @@ from msgspec import structs
 
 from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.automatic import disturbances
-from shoal.scenario.automatic.crashes import check_no_crash
+from shoal.scenario.automatic.crashes import check_no_crash, has_never_started
 from shoal.scenario.automatic.disturbances import ApiRequest, PlayedStep
 from shoal.scenario.automatic.facts import ExpectedEnd, Facts
 from shoal.scenario.automatic.probes import RecoveryProber
@@ -111,6 +111,16 @@ class ProgramObserver:
                     [check_never_falls(facts, name, self.watches.answers)], is_history=True
                 )
         return [*outcomes, *(SHOAL_IS_SOUND.unchecked(str(gap)) for gap in output.gaps if not gap.container)]
+
+    def names_never_started(self, output: ContainerOutput) -> set[str]:
+        """Return the containers and services that have never got beyond their start, unseen by the script."""
+        if not any(process.failed_start for process in output.programs):
+            return set()
+        facts = self._facts_from(output)
+        names = {
+            program.name_in_keys for program in facts.programs.values() if has_never_started(facts, program)
+        }
+        return names - {name for name, _ in self.script.seen_ends}
 
     def add_context_to_replica_mismatch(self, finding: Finding, output: ContainerOutput) -> Finding:
         """Add the last logged error and the last fault to a finding of the kind "replicas differ"."""

@@ -36,8 +36,8 @@ class RunObservations:
     """When each fault began and ended, and what it has affected."""
     output: ContainerOutput
     """What the containers have printed, and how their programs have ended."""
-    seen_exits: Collection[str]
-    """The containers whose exit a script has observed. The checks ignore these exits."""
+    never_started: Collection[str]
+    """The containers and services with a program that has never got beyond its start."""
     parties: FailureCauseClassifier
     docker: DockerClient
     traffic: BackgroundTrafficRunner

@@ -24,12 +24,12 @@ def check_programs_started(run: RunObservations) -> Iterator[CheckOutcome]:
     if run.is_cut:  # later steps have started nothing
         return
     scenario, printed = run.scenario, run.output
-    tested = _names_under_test(scenario, printed) - {*run.seen_exits}
+    tested = _names_under_test(scenario, printed)
     tested -= {finding.subject for finding in verdict_of(run.automatic).findings}
     gaps = [str(gap) for gap in printed.gaps if not gap.container]
     for name, reason in _missing_programs(run, tested):
         yield Claim(HAS_STARTED, name).unchecked(*(gaps or [reason]))  # with a gap, nobody knows what ran
-    yield from _outcomes_of_starts(printed.programs, tested)
+    yield from _outcomes_of_starts(printed.programs, tested, run.never_started)
     has_no_time = not (scenario.timeline or scenario.lasts)
     can_break = any(rule.model or rule.at_most is not None for rule in scenario.judge)
     if can_break and has_no_time and any(program.is_running for program in printed.programs):
@@ -111,7 +111,7 @@ def _unknown_request_targets(scenario: model.Scenario, printed: ContainerOutput)
 
 
 def _outcomes_of_starts(
-    programs: Sequence[MainProcessSummary], names: Collection[str]
+    programs: Sequence[MainProcessSummary], names: Collection[str], never_started: Collection[str]
 ) -> Iterator[CheckOutcome]:
     """Yield whether each container or service in ``names`` has got beyond its start."""
     working = {program.service or program.container for program in programs if not program.failed_start}
@@ -119,11 +119,10 @@ def _outcomes_of_starts(
     for name, reason in failed.items():
         if name in names:
             claim = Claim(HAS_STARTED, name)
-            yield (
-                claim.held()
-                if name in working
-                else claim.unchecked(f"the program of {name} never started: {reason}")
-            )
+            if name in never_started and name not in working:
+                yield claim.unchecked(f"the program of {name} never started: {reason}")
+            else:
+                yield claim.held()
 
 
 def _referenced_containers(scenario: model.Scenario) -> Iterator[tuple[str, str]]:

@@ -144,9 +144,11 @@ class DockerClient(ContainerCommandRunner):
     ) -> Outcome:
         """Connect a container to a network, or disconnect it."""
         path = f"/networks/{quote(network)}/{verb}"
-        if verb == "connect" and network not in self.containers[name].networks:
-            self.containers[name].networks.append(network)
-        return await self._testbed.request(self.containers[name].node, "POST", path, {"Container": name})
+        placed = self.containers[name]
+        outcome = await self._testbed.request(placed.node, "POST", path, {"Container": name})
+        if verb == "connect" and ok(outcome) and network not in placed.networks:
+            placed.networks.append(network)
+        return outcome
 
     async def container_addresses(self, name: str) -> tuple[str, ...]:
         """Return a container's addresses, IPv4 first; none if it is unknown or its node does not answer."""

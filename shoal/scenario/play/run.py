@@ -303,7 +303,7 @@ class Run:
             steps=tuple(result for _, result in done),
             faults=self.script.faults_required_to_have_effect(effects),
             output=output,
-            seen_exits={name for name, _ in self._automatic.script.seen_ends},
+            never_started=self._automatic.names_never_started(output),
             automatic=self._automatic.outcomes(output),
             unread=self.script.unhandled_workload_failures,
             parties=self.parties,
