@@ -103,6 +103,61 @@ def test_an_earlier_stack_trace_is_not_quoted(logged, fatal):
     assert panic_in(recorded(logged)[0] + lines, code) == ERRORS[fatal]
 
 
+@pytest.mark.parametrize(
+    ("name", "codes"),
+    [
+        ("go-panic", {2, 133, 134, 139}),
+        ("rust-panic", {101, 133, 134, 139}),
+        ("java-throw", {1}),
+        ("python-raise", {1, 120}),
+        ("node-throw", {1, 7}),
+    ],
+)
+def test_each_runtime_has_its_exit_codes(name, codes):
+    lines, _ = recorded(name)
+    assert {code for code in range(256) if panic_in(lines, code)} == codes
+
+
+@pytest.mark.parametrize("name", ["go-panic", "go-run", "java-overflow"])
+def test_a_program_has_five_seconds_to_exit(name):
+    assert [panic_in(*recorded(name), exited_at=at) for at in (5, 5.1)] == [ERRORS[name], ""]
+
+
+GOROUTINE = ["goroutine 1 [running]:", "main.main()", "\tmain.go:7 +0x1"]
+LOOKALIKES = {
+    "a logged fatal error": (["fatal error: no config"], 2),
+    "a short dump of goroutines": (GOROUTINE * (LINES_MAX // 3 - 1), 2),
+    "a dump before much other output": (GOROUTINE + ["log"] * (LINES_MAX - 3), 2),
+    "a dump whose beginning is kept": (["log"] * 9 + GOROUTINE * (LINES_MAX // 3 - 2), 2),
+    "locations without a goroutine": (GOROUTINE[1:] * LINES_MAX, 2),
+    "a logged dump": ([*GOROUTINE * LINES_MAX, "runtime/debug.Stack()"], 2),
+    "a few frames of Java": (["\tat A.b(A.java:1)"] * 3, 1),
+    "a trace of main after another thread's": (
+        ['Exception in thread "t" E', "\tat A.run(", "log", "\tat A.main("],
+        1,
+    ),
+    "a traceback without frames": (["Traceback (most recent call last):", "Error"], 1),
+    "an underline without a location": (["bad query", "SELECT", "^", "Error"], 1),
+    "a location without an underline": (["main.js:1", "a", "b", "Error"], 1),
+    "the version of Node.js": (["log"] * LINES_MAX + ["Node.js v20.1.0"], 1),
+    "a long object": (["log"] * LINES_MAX + ["}", "bye"], 1),
+}
+
+
+@pytest.mark.parametrize("name", LOOKALIKES)
+def test_a_part_of_the_form_is_no_panic(name):
+    assert panic_in(*LOOKALIKES[name]) == ""
+
+
+def test_either_the_name_or_the_frame_marks_the_main_thread_of_java():
+    assert panic_in(['Exception in thread "main" A', "Caused by: B", "Caused by: C"], 1) == "C"
+    assert panic_in(['Exception in thread "t" A', "second line", "\tat A.b(", "\tat A.main("], 1) == "A"
+
+
+def test_colours_do_not_hide_a_report():
+    assert panic_in(["\x1b[31mpanic: boom\x1b[0m"], 2) == "panic: boom"
+
+
 def test_a_field_of_a_dumped_object_is_not_quoted():
     lines, _ = recorded("node-logged")
     assert line_explaining_exit([(0, line) for line in lines]) == "Error: invalid state"
