@@ -162,6 +162,11 @@ CASES = {
         "failed",
         CRASHED,
     ),
+    "a command only resumes it": (
+        served(AWAITS_FILE.format(1), run_in("web", "touch /tmp/end || kill -cont 7")),
+        "failed",
+        CRASHED,
+    ),
     "an explained panic": (served(exits_once(5, how=PANIC), PAUSE_WEB), "passed", TOLERATED),
     "a forbidden panic": (
         served(exits_once(5, how=PANIC), PAUSE_WEB, may_panic=False),

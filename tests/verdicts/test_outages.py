@@ -102,6 +102,16 @@ CASES = {
         "undecided",
         "might have worked without",
     ),
+    "a new container is not disconnected": (
+        served(
+            SERVE,
+            step("disconnect", container="web", network="app"),
+            step("remove", "4s", container="web"),
+            step("run", "5s", name="web", container={"on": "node-2", "network": "app"}),
+        ),
+        "failed",
+        STILL_FAIL,
+    ),
     "the sender is stopped": (served(SERVE, STOP_DB | {"container": "probe"}), "passed", "the requests of"),
     "it is disconnected": (
         served(SERVE, step("disconnect", container="web", network="app")),

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from shoal.judge.verdict import Finding
 from shoal.scenario.automatic import crashes, excuses
 from shoal.scenario.automatic.crashes import AT_ONCE_LIVE_S, AT_ONCE_S, UP_S
-from shoal.scenario.automatic.facts import CLOCK_ERROR_S, Facts
+from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.automatic.programs import Program
 from shoal.scenario.automatic.wording import with_context, with_last_error
 from shoal.scenario.results.outcomes import COMES_BACK, CheckOutcome, Claim
@@ -194,12 +194,7 @@ class ComebackCheck:
         if self.state.error:  # the start came after the exit, so a stall in between can be its cause
             return self._violated(f"it cannot be started: {self.state.error}", self.facts.now, "no start")
         last = program.exits[-1]
-        faults = [
-            fault
-            for fault in self.facts.faults
-            if fault.takes_down and program.name in fault.targets
-            if fault.began - CLOCK_ERROR_S <= last.at <= fault.ended
-        ]
+        faults = self.facts.faults_taking_down(program, last)
         if not faults:  # through Docker's socket, or by the swarm's orchestrator
             return self._claim.waived(
                 "a request to its host", f"{program.name} was stopped at {last.at:z.1f} s"

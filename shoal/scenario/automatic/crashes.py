@@ -101,9 +101,7 @@ def was_taken_down(facts: Facts, program: Program, end: ProgramExit) -> bool:
         return True
     # A host that goes down cannot say that it has sent the signal.
     return end.code in STOPPED[1:] and any(
-        end.started < fault.began <= end.at + CLOCK_ERROR_S and end.at <= fault.ended
-        for fault in facts.faults
-        if fault.takes_down and program.name in fault.targets
+        end.started < fault.began for fault in facts.faults_taking_down(program, end)
     )
 
 

@@ -34,9 +34,9 @@ TIMEOUT_S_MIN = 1.0
 _PACKET_PLANES = frozenset({Plane.DATA, Plane.CABLE, Plane.CONTAINERS})
 _KILL_COMMAND = re.compile(
     r"(?:^|-c |[;&|(\n] *|(?:busybox|xargs|then|do) )(?:\S*/)?(?:p?kill|killall)(?= |$)"
-    r"(?: +(?:-s +|--signal[= ]|-)(?:SIG)?([A-Z][A-Z\d]+|\d+)\b)?"
+    r"(?: +(?:-s +|--signal[= ]|-)(\w+))?"
 )
-"""Matches a call of kill, pkill or killall in a command line. The group is its signal."""
+"""Matches a call of kill, pkill or killall in a command line. The group is its signal, or its first option."""
 
 
 class ApiRequest(NamedTuple):
@@ -151,14 +151,16 @@ def disturbances_of_steps(facts: Facts, steps: Iterable[PlayedStep]) -> list[Dis
                 take_away(done, step.container, step.network)
             case model.StartStep() | model.RestartStep():
                 bring_back(done, step.container)
-            case model.RunStep(fails=""):
-                bring_back(done, step.name)
+            case model.RunStep(fails=""):  # the new container has its own networks
+                for container, network in list(away):
+                    if container == step.name:
+                        bring_back(done, container, network)
             case model.ConnectStep(fails=""):
                 bring_back(done, step.container, step.network)
             case swarm_steps.SwarmStep(fails=""):
                 replaces = isinstance(step, swarm_steps.UpdateServiceStep | swarm_steps.RollbackStep)
                 tasks = _tasks_changed_by(facts, step)
-                disturbances += _first_stops_after(done.what, done.began, tasks, replaces=replaces)
+                disturbances += _first_stops_after(facts, done.what, done.began, tasks, replaces=replaces)
     for (container, network), disturbance in away.items():
         if network and _reaches_all_peers(facts, container, away.keys()):  # only its connections were lost
             disturbances.append(replace(disturbance, ended=disturbance.began))
@@ -198,7 +200,7 @@ def _tasks_changed_by(facts: Facts, step: swarm_steps.SwarmStep) -> list[Program
 
 
 def _first_stops_after(
-    what: str, began: float, programs: Iterable[Program], *, replaces: bool = False
+    facts: Facts, what: str, began: float, programs: Iterable[Program], *, replaces: bool = False
 ) -> Iterator[Disturbance]:
     """Yield a disturbance for each program that the engine has stopped since a request.
 
@@ -206,7 +208,7 @@ def _first_stops_after(
     """
     for program in programs:
         stops = [end for end in program.exits if end.is_stopped and end.at >= began - CLOCK_ERROR_S]
-        if stops:
+        if stops and not facts.faults_taking_down(program, stops[0]):
             is_gone = stops[0] == program.exits[-1] and not program.is_running
             ended = math.inf if is_gone and not replaces else stops[0].at
             targets = frozenset({program.name})
@@ -222,7 +224,7 @@ def disturbances_of_request(facts: Facts, request: ApiRequest) -> Iterator[Distu
         programs = [facts.programs[name] for name in sorted(targets)]
     else:
         programs = [program for program in facts.programs.values() if program.swarm_service]
-    yield from _first_stops_after(request.what, request.at, programs)
+    yield from _first_stops_after(facts, request.what, request.at, programs)
 
 
 def disturbance_of_command(
@@ -230,14 +232,18 @@ def disturbance_of_command(
 ) -> Disturbance:
     """Return the record of a command that has run in a container."""
     signals = set()
-    for name in _KILL_COMMAND.findall(" ".join(step.command)):
-        signals.add(int(name) if name.isdecimal() else Signals.__members__.get(f"SIG{name}", Signals.SIGTERM))
+    for option in _KILL_COMMAND.findall(" ".join(step.command)):
+        if option.isdecimal():
+            signals.add(int(option))
+        elif option != "l":  # that only lists the signals
+            name = f"SIG{option.upper().removeprefix('SIG')}"
+            signals.add(Signals.__members__.get(name, Signals.SIGTERM))
     return Disturbance(
         what=describe_step(step),
         began=began,
         ended=ended,
         targets=frozenset({step.container} & facts.programs.keys()),
-        signals=frozenset(signals - {0, *HARMLESS_SIGNALS}),
+        signals=frozenset(signals - {0, Signals.SIGSTOP, Signals.SIGCONT, *HARMLESS_SIGNALS}),
     )
 
 

@@ -105,6 +105,15 @@ class Facts:
             if contact.callee in names and contact.at <= until + CLOCK_ERROR_S and not contact.is_lookup_only
         )
 
+    def faults_taking_down(self, program: Program, end: ProgramExit) -> list[Disturbance]:
+        """Return the kills and stops of a program that were in force at one of its exits."""
+        return [
+            fault
+            for fault in self.faults
+            if fault.takes_down and program.name in fault.targets
+            if fault.began - CLOCK_ERROR_S <= end.at <= fault.ended
+        ]
+
     def expectation_of(self, program: Program, end: ProgramExit) -> ExpectedEnd | None:
         """Return the statement that expects an exit, or None.
 

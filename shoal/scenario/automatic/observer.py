@@ -13,7 +13,7 @@ from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.automatic import disturbances
 from shoal.scenario.automatic.crashes import check_no_crash, has_never_started
 from shoal.scenario.automatic.disturbances import ApiRequest, PlayedStep
-from shoal.scenario.automatic.facts import ExpectedEnd, Facts
+from shoal.scenario.automatic.facts import Disturbance, ExpectedEnd, Facts
 from shoal.scenario.automatic.probes import RecoveryProber
 from shoal.scenario.automatic.programs import Successes, contacts_between_programs, programs_of_run
 from shoal.scenario.automatic.watch_rules import check_never_falls
@@ -161,11 +161,13 @@ class ProgramObserver:
 
     def _with_disturbances(self, facts: Facts, steps: list[PlayedStep]) -> Facts:
         self.faults.active_faults()  # ends those that have expired
-        faults = disturbances.disturbances_of_steps(facts, steps)
+        faults: list[Disturbance] = []
         for fault in self.faults.faults.values():
             if fault.why != "refusal" and not fault.is_armed:
                 disturbance = disturbances.disturbance_of_fault(facts, fault)
                 faults += [disturbance, *disturbances.disturbances_of_relays(facts, fault, disturbance)]
+        facts = replace(facts, faults=tuple(faults))  # a stop that a fault has caused is no step's work
+        faults += disturbances.disturbances_of_steps(facts, steps)
         for request in self.script.requests:
             faults += disturbances.disturbances_of_request(facts, request)
         commands = [
