@@ -36,7 +36,7 @@ _KILL_COMMAND = re.compile(
     r"(?:^|-c |[;&|(\n] *|(?:busybox|xargs|then|do) )(?:\S*/)?(?:p?kill|killall)(?= |$)"
     r"(?: +(?:-s +|--signal[= ]|-)(\w+))?"
 )
-"""Matches a call of kill, pkill or killall in a command line. The group is its signal, or its first option."""
+"""Matches a call of kill, pkill or killall in a command line. The group is its signal or option."""
 
 
 class ApiRequest(NamedTuple):

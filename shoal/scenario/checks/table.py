@@ -25,7 +25,9 @@ def check_invariants(run: RunObservations) -> Iterator[CheckOutcome]:
 
     Beside a user's program, the invariants that the scenario does not name count as one check of Shoal.
     """
-    for outcome in () if run.is_cut else run.invariants.outcomes(run.scenario.invariants):
+    if run.is_cut:
+        return
+    for outcome in run.invariants.outcomes(run.scenario.invariants):
         is_subject = not run.parties.tests_programs or outcome.subject in run.scenario.invariants
         yield outcome if is_subject else SHOAL_IS_SOUND.judged(outcome.verdict)
 

@@ -124,10 +124,10 @@ class ContactCollector:
         for (kind, value), holders in self._holders.items():
             if kind in ("namespace", "writes"):
                 others = holders if kind == "namespace" else self._holders["mounts", value]
-                for (since, one), (other_since, other) in product(holders, others):
+                for (since, holder), (other_since, other) in product(holders, others):
                     at = max(since, other_since).at
-                    yield Contact(one, other, at, is_sharing_only=True)
-                    yield Contact(other, one, at, is_sharing_only=True)
+                    yield Contact(holder, other, at, is_sharing_only=True)
+                    yield Contact(other, holder, at, is_sharing_only=True)
 
     def _calling(self, calls: Iterable[_Call]) -> Iterator[Contact]:
         """Yield the contacts, by id, that calls stand for. A packet belongs to all in its namespace."""

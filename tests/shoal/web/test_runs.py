@@ -47,6 +47,7 @@ def test_a_report_opens_at_the_failure_and_plays(sh: Terminal, command: str) -> 
     with opened((sh.folder / f"{command}.html").as_uri(), offline=True) as page:
         expect(headline(page)).to_contain_text(re.compile("Failed at .*client pinged web"))
         expect(page.get_by_role("region", name="Result")).to_contain_text(f"shoal {command} it.yaml")
+        expect(page.get_by_role("row", name="step succeeds violated")).to_contain_text("client pinged web")
         expect(page.get_by_role("list", name="Lost")).to_contain_text("fault between hosts")
         page.get_by_role("button", name=re.compile("^app ")).click()
         details(page).get_by_role("button", name="✕").first.click()
