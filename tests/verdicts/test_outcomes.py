@@ -68,6 +68,8 @@ def test_no_subject_lacks_an_outcome(name, text, word):
     for check in ("no crash", "comes back"):
         subjects = [entry["subject"] for entry in checks if entry["check"] == check]
         assert sorted(subjects) == sorted([*scenario.containers, *tasks])
+    started = {entry["subject"] for entry in checks if entry["check"] == "has started"}
+    assert started == {*scenario.containers, *scenario.services}
     with_traffic = {
         entry["subject"].partition(",")[0] for entry in checks if entry["check"] == "works at the end"
     }

@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 
 from shoal.scenario.checks.evidence import RunObservations
-from shoal.scenario.results.outcomes import RUN_IS_COMPLETE, CheckOutcome, Claim, verdict_of
+from shoal.scenario.results.outcomes import RUN_IS_COMPLETE, CheckOutcome, Claim
 from shoal.scenario.schema import model
 from shoal.scenario.schema.containers import ContainerOrServiceSpec as Spec
 from shoal.scenario.schema.services import ScenarioService
@@ -25,7 +25,6 @@ def check_programs_started(run: RunObservations) -> Iterator[CheckOutcome]:
         return
     scenario, printed = run.scenario, run.output
     tested = _names_under_test(scenario, printed)
-    tested -= {finding.subject for finding in verdict_of(run.automatic).findings}
     gaps = [str(gap) for gap in printed.gaps if not gap.container]
     for name, reason in _missing_programs(run, tested):
         yield Claim(HAS_STARTED, name).unchecked(*(gaps or [reason]))  # with a gap, nobody knows what ran

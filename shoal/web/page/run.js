@@ -40,9 +40,9 @@ export function report(page) {
   return html`<section class="box" aria-label="Result"><h2 id="result">Result</h2>
     ${run.system ? undecided() : html`<p class="about">${prose(run.about ?? "")}</p>`}
     ${run.system || run.summary.length > 2 * LINES_OPEN_MAX ? folded("The summary as text", summary) : summary()}<p>Play it again: ${command(page, run.again)} <span class="soft">${versions}</span></p>
-    ${checks(run)}
     ${lines("This run does not repeat", differs ? [differs] : [], true)}
     ${failures.filter((finding) => finding.kind !== "undecided").map(failure)} ${lines("Messages before the failure", run.messages, true)}
+    ${checks(run)}
     ${steps.length > STEPS_OPEN_MAX ? folded(`${steps.length} steps`, allSteps) : steps.length ? allSteps() : nothing} ${lines(`The last ${story.length} events`, story)}</section>`;
 }
 

@@ -149,6 +149,7 @@ STARTS = {
         "the user's program never started": record(FAILED, containers={"web": OWN}),
         "a step's program never started": record(FAILED, timeline=[run_own(name="web")]),
         "no task ran": record(timeline=[create()]),
+        "the crash is a finding already": record(FAILED, judge=[RULE], automatic=[CRASH]),
         "nothing ran": record(judge=[RULE]),
         "a rule's container never ran": record(UP, judge=[structs.replace(RULE, containers=["db"])]),
         "a watched container never ran": record(watch=WATCH),
@@ -161,7 +162,6 @@ STARTS = {
         "tools are not tested": record(
             FAILED, containers={"web": TOOL}, services={"api": model.ScenarioService()}
         ),
-        "the crash is a finding already": record(FAILED, judge=[RULE], automatic=[CRASH]),
         "no replicas": record(services={"api": structs.replace(SERVICE, replicas=0)}),
         "a refused service": record(UP, timeline=[create(fails="no")], traffic=[TYPO]),
         "refused runs": record(
