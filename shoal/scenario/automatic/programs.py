@@ -122,7 +122,9 @@ def servers_of(
     spellings = {host.lower(), f"{host}:{port}"}
     named = {name for name, program in programs.items() if program.is_named(host)}
     called = {
-        contact.callee for contact in contacts if contact.caller == source and contact.called_as & spellings
+        contact.callee
+        for contact in contacts
+        if contact.caller == source and spellings.intersection(contact.called_as)
     }
     return frozenset(called or named)
 

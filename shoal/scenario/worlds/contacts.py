@@ -26,8 +26,8 @@ class Contact(NamedTuple):
     """When the caller first tried, in seconds since the start."""
     is_lookup_only: bool = False
     """Whether the caller has only asked for the callee's name, and has never sent it a packet."""
-    called_as: frozenset[str] = frozenset()
-    """The names and addresses that the caller has used. A published port is written as ADDRESS:PORT."""
+    called_as: tuple[str, ...] = ()
+    """The sorted names and addresses that the caller has used. A published port is ADDRESS:PORT."""
     uses_routing_mesh: bool = False
     """Whether the caller has used a swarm's published port, so that a third host may relay its packets."""
     is_sharing_only: bool = False
@@ -111,7 +111,7 @@ class ContactCollector:
                 *pair,
                 at=min(known.at, contact.at),
                 is_lookup_only=known.is_lookup_only and contact.is_lookup_only,
-                called_as=known.called_as | contact.called_as,
+                called_as=tuple(sorted({*known.called_as, *contact.called_as})),
                 uses_routing_mesh=known.uses_routing_mesh or contact.uses_routing_mesh,
                 is_sharing_only=known.is_sharing_only and contact.is_sharing_only,
             )
@@ -138,7 +138,7 @@ class ContactCollector:
             holders, is_lookup = self._holders[label], label[0] == "name"
             if label[0] == "address":  # its latest holder, or else the first one to come
                 holders = [holders[max(0, bisect_right(holders, call.moment, key=itemgetter(0)) - 1)]]
-            called_as = frozenset({_as_written(label, call.targets)})
+            called_as = (_as_written(label, call.targets),)
             uses_mesh = label[0] == "port" and " " not in label[1]
             networks = self._networks.get(call.namespace, set())
             callers = self._holders.get(("namespace", call.namespace), ())

@@ -22,7 +22,7 @@ def seeks(at, *, is_answered=False):
 
 
 def to_db(*called_as, **fields):
-    return Contact("web", "db", 4, called_as=frozenset(called_as), **fields)
+    return Contact("web", "db", 4, called_as=tuple(sorted(called_as)), **fields)
 
 
 DB, MOUNTS = has("db", APP, ADDRESS, NAME), ("mounts", "v")
