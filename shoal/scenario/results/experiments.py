@@ -1,4 +1,4 @@
-"""Defines the result of `shoal try`: the call graph, and a row for each experiment. Times are in seconds."""
+"""Defines the result of `shoal try`: findings, call graph, and a row for each experiment."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from typing import Literal, TypeAlias
 import msgspec
 
 from shoal.judge.verdict import Finding, Line, Verdict
+from shoal.scenario.results.try_findings import CallProfile, NotTested, TryFinding
 
 TESTS = "(tests)"
 """The caller that stands for the user's command, or for Shoal's HTTP probes. No service has this name."""
@@ -32,6 +33,7 @@ class CallGraphEdge(msgspec.Struct, frozen=True, kw_only=True):
     """Whether a connection outlasted a run of the tests, as those of a pool do."""
     writes: tuple[str, ...] = ()
     """The words, such as POST or COMMIT, of those requests that may not be safe to repeat."""
+    protocols: tuple[str, ...] = ()
 
 
 class CallGraph(msgspec.Struct, frozen=True, kw_only=True):
@@ -55,7 +57,9 @@ class ExperimentResultRow(msgspec.Struct, frozen=True, kw_only=True):
     recovered_s: float | None = None
     """The time from the end of the fault until the tests passed for good."""
     is_bad: bool = False
-    """Whether the experiment fails the run. Such a failure was confirmed from a fresh start."""
+    """Whether the experiment fails the run."""
+    findings: tuple[str, ...] = ()
+    """The ids of the findings that it has shown."""
     reasons: tuple[str, ...] = ()
     """What was seen, in sentences."""
     failed_tests: tuple[str, ...] = ()
@@ -74,7 +78,7 @@ class ExperimentResultRow(msgspec.Struct, frozen=True, kw_only=True):
     """The command that plays the scenario file."""
     took_s: float = 0.0
     own_s: float = 0.0
-    """The part of ``took_s`` in which Shoal made the fault, ended it, and ran the automatic checks."""
+    """The part of ``took_s`` in which Shoal made and ended faults."""
 
     @property
     def target_label(self) -> str:
@@ -94,6 +98,10 @@ class TryCommandResult(msgspec.Struct, frozen=True, kw_only=True):
     """The name of the project."""
     command: tuple[str, ...] = ()
     """The user's tests; empty if health checks and HTTP ports took their place."""
+    findings: tuple[TryFinding, ...] = msgspec.field(name="found", default=())
+    """In JSON, the key `findings` belongs to the verdict, as for every command."""
+    calls: tuple[CallProfile, ...] = ()
+    not_tested: tuple[NotTested, ...] = ()
     graph: CallGraph = CallGraph()
     rows: tuple[ExperimentResultRow, ...] = ()
     left_out: tuple[str, ...] = ()
@@ -102,17 +110,24 @@ class TryCommandResult(msgspec.Struct, frozen=True, kw_only=True):
     """Why it ended early: the tests fail without a fault, the time budget is spent, or Ctrl-C."""
     output: str = ""
     """The end of the tests' output, if they failed without a fault."""
+    logs: str = ""
+    """The state and the last log lines of each container, if the project did not come up."""
     notes: tuple[str, ...] = ()
     """Notes on the experiments and checks that were skipped or reduced."""
     lasted_s: float = 0.0
 
     @property
     def verdict(self) -> Verdict:
-        """The overall verdict: failed if an experiment failed, undecided if any was undecided or skipped."""
+        """Failed if a finding or a row fails the run; else undecided if a row is undecided or left out."""
+        failing = [found for found in self.findings if found.fails_run]
         findings = [
+            Finding("recovery", found.summary, 0.0, subject=found.experiment or found.service, cause=found.id)
+            for found in failing
+        ]
+        findings += [
             Finding("recovery", f"{row.name}: {row.effect}", 0.0, subject=row.name)
             for row in self.rows
-            if row.is_bad
+            if row.is_bad and not any(found.id in row.findings for found in failing)
         ]
         undecided = [
             f"{row.name}: {'; '.join(row.reasons)}" for row in self.rows if row.effect == "undecided"

@@ -1,0 +1,83 @@
+"""Defines what the reader of a protocol reports, and the interface of such readers."""
+
+from __future__ import annotations
+
+from typing import NamedTuple, Protocol, TypeAlias
+
+from ..model.call_protocols import CallProtocol, ReplyClass
+
+
+class RequestBegan(NamedTuple):
+    """The kind of a request is known. The callee cannot execute it without the bytes that were just fed."""
+
+    number: int
+    """Counts the calls of one connection."""
+    kind: str
+    """What equal calls share, without the user's data: "POST /orders/*", "RPUSH", "INSERT notes"."""
+    is_write: bool = False
+    """Whether the call may change data for good, even if its connection breaks right afterwards."""
+    is_blocking: bool = False
+    """Whether the protocol lets the call wait for an event, as BRPOP does."""
+    is_setup: bool = False
+    """Whether the call only prepares or checks its connection, as AUTH, PING and BEGIN do."""
+
+
+class RequestEnded(NamedTuple):
+    """The last byte of a request has been sent."""
+
+    number: int
+    size: int
+    """The bytes of the request's content, without headers."""
+    digest: int
+    """A checksum of the request's target and content, which is equal for a verbatim retry."""
+
+
+class ReplyBegan(NamedTuple):
+    """The bytes that were just fed are the first that tell the caller the result of a call."""
+
+    number: int
+
+
+class ReplyEnded(NamedTuple):
+    """The last byte of a reply has been received."""
+
+    number: int
+    reply_class: ReplyClass
+    status: str
+    """The protocol's code, such as "503", "UNAVAILABLE", "READONLY" or "23505"; "" if it has none."""
+    size: int
+    digest: int
+
+
+class Cancelled(NamedTuple):
+    """One end has given up a call, and keeps the connection."""
+
+    number: int
+    is_by_caller: bool
+
+
+class Pushed(NamedTuple):
+    """The callee has sent a message that answers no request."""
+
+    size: int
+    digest: int
+
+
+CallEvent: TypeAlias = RequestBegan | RequestEnded | ReplyBegan | ReplyEnded | Cancelled | Pushed
+
+
+class CallReader(Protocol):
+    """Reads one connection. It gets each byte once and in order, in pieces of any size."""
+
+    @property
+    def protocol(self) -> CallProtocol:
+        """The protocol, as far as it is known."""
+
+    def feed_from_caller(self, data: bytes) -> list[CallEvent]:
+        """Read bytes from the end that has opened the connection."""
+
+    def feed_from_callee(self, data: bytes) -> list[CallEvent]:
+        """Read bytes from the end that has accepted the connection."""
+
+    def end_of_callee(self) -> list[CallEvent]:
+        """Read the callee's FIN, which ends a reply that has no length."""

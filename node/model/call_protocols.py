@@ -1,0 +1,29 @@
+"""Names the application protocols whose calls Shoal reads, and the classes of their replies."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Literal, TypeAlias
+
+ReplyClass: TypeAlias = Literal["ok", "refused", "failed"]
+"""With "refused", the callee objects to the request, as with status 404. With "failed", it has trouble
+of its own, as with status 503."""
+
+
+class CallProtocol(StrEnum):
+    """The protocol of a connection."""
+
+    HTTP1 = "HTTP/1"
+    HTTP2 = "HTTP/2"
+    GRPC = "gRPC"
+    REDIS = "Redis"
+    POSTGRESQL = "PostgreSQL"
+    MYSQL = "MySQL"
+    TLS = "TLS"
+    UDP = "UDP"
+    UNKNOWN = "unknown"
+
+    @property
+    def is_readable(self) -> bool:
+        """Whether Shoal can tell the kinds of its calls."""
+        return self not in (CallProtocol.TLS, CallProtocol.UDP, CallProtocol.UNKNOWN)

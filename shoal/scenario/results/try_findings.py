@@ -1,0 +1,116 @@
+"""Defines what `shoal try` has learned: its findings, and how each kind of call behaves under faults."""
+
+from __future__ import annotations
+
+from typing import Literal, NamedTuple, TypeAlias
+
+import msgspec
+
+from shoal.judge.verdict import Line
+
+Severity: TypeAlias = Literal["error", "warning"]
+
+
+class FindingKind(NamedTuple):
+    """A kind of bug, and its usual remedy."""
+
+    severity: Severity
+    remedy: str
+
+
+FINDING_KINDS = {
+    "stays-broken": FindingKind("error", "Reconnect after every error, and release what a failed call held."),
+    "stale-address": FindingKind("error", "Resolve the name again for each new connection."),
+    "gives-up": FindingKind("error", "Retry without a limit, or exit so that the restart policy takes over."),
+    "dead-connection": FindingKind("error", "Turn on TCP keepalive or heartbeats, or give reads a timeout."),
+    "start-order": FindingKind("error", "Retry the first connection, or exit if it fails."),
+    "lasting-damage": FindingKind("error", "Keep the data in a volume, and recover it at each start."),
+    "crash": FindingKind("error", "Handle the error where it occurs."),
+    "unsafe-retry": FindingKind("error", "Make the write idempotent with a key, or do not retry it."),
+    "false-success": FindingKind("error", "Check the result of the call, and pass its failure on."),
+    "wrong-reply": FindingKind("error", "Close a connection whose call has timed out or was cancelled."),
+    "lost-job": FindingKind("error", "Acknowledge a job after it is done, and redeliver unfinished jobs."),
+    "no-timeout": FindingKind("warning", "Give the call a timeout."),
+    "retry-storm": FindingKind("warning", "Limit the attempts, and wait longer before each further attempt."),
+    "hidden-exit": FindingKind("warning", "Handle the error, unless the exit is intended."),
+    "stale-connection": FindingKind("warning", "Check a pooled connection before it is used."),
+    "idle-connection": FindingKind("warning", "Close idle connections, or send keepalives on them."),
+    "dropped-at-shutdown": FindingKind("warning", "On the stop signal, finish open requests before exiting."),
+    "no-restart-policy": FindingKind("warning", "Add `restart: unless-stopped`."),
+}
+
+
+class ShownCall(msgspec.Struct, frozen=True, kw_only=True):
+    """A call that is evidence for a finding. Times are seconds since the first call that is shown."""
+
+    caller: str
+    callee: str
+    kind: str
+    """Such as "POST /orders/*"; "" if the link cannot be read."""
+    began: float
+    ended: float | None = None
+    outcome: str
+    """One of "ok", "refused", "failed", "pending", "abandoned" and "broken"."""
+    status: str = ""
+    fault: str = ""
+    """What Shoal did to this call, such as "lose-reply"."""
+
+
+class TryFinding(msgspec.Struct, frozen=True, kw_only=True):
+    """One weakness of the application."""
+
+    id: str
+    """Its name for `--accept`, which is equal in every run: "unsafe-retry:web:redis:RPUSH"."""
+    kind: str
+    """A key of FINDING_KINDS."""
+    severity: Severity
+    service: str
+    """The service to repair."""
+    callee: str = ""
+    call: str = ""
+    summary: str
+    evidence: tuple[str, ...] = ()
+    """What the experiment and its control have shown, in sentences."""
+    remedy: str = ""
+    experiment: str = ""
+    """The name of the row that has shown it; "" if the Compose file shows it."""
+    calls: tuple[ShownCall, ...] = ()
+    control_calls: tuple[ShownCall, ...] = ()
+    log_lines: tuple[Line, ...] = ()
+    """What the service has printed only since the fault."""
+    is_accepted: bool = False
+    fails_run: bool = False
+    found_s: float = 0.0
+    """The seconds from the start of the experiments until it was confirmed."""
+    scenario: str = ""
+    """The scenario file that fails for as long as the application has this weakness."""
+    again: str = ""
+    """The command that plays the scenario file."""
+
+
+class CallProfile(msgspec.Struct, frozen=True, kw_only=True):
+    """How a caller handles trouble with one kind of call. None stands for "not measured"."""
+
+    caller: str
+    callee: str
+    protocol: str
+    kind: str
+    """Such as "POST /orders/*"; "" if the link cannot be read."""
+    is_write: bool = False
+    timeout_s: float | None = None
+    """After how long the caller gave up on a held reply."""
+    waited_s: float | None = None
+    """For how long the caller was seen to wait, if it did not give up by itself."""
+    retries: int | None = None
+    """How often the caller repeated the call, for one request, while every attempt failed."""
+    retry_pause_s: float | None = None
+    """The median pause between those attempts."""
+    is_optional: bool | None = None
+    """Whether the tests passed although every attempt failed."""
+
+
+class NotTested(msgspec.Struct, frozen=True):
+    """A gap in what was tested: "the calls from api to mail", because "they use TLS"."""
+
+    what: str
+    because: str
