@@ -1,5 +1,11 @@
 """Formats the durations of faults and steps."""
 
+import math
+
+from ..errors import InvalidParameter
+
+DELAY_S_MAX = 60.0
+
 
 def span(seconds: float) -> str:
     """Format a duration as in scenario files: "250ms", "10s", "2m", "1h"."""
@@ -11,3 +17,9 @@ def span(seconds: float) -> str:
         if seconds >= size and seconds % size == 0:
             return f"{seconds / size:g}{unit}"
     return f"{seconds:g}s"
+
+
+def check_delay(what: str, seconds: float) -> None:
+    """Raise InvalidParameter unless a fault can delay traffic by this time."""
+    if not (math.isfinite(seconds) and 0 < seconds <= DELAY_S_MAX):
+        raise InvalidParameter(f"{what} takes above 0 and at most {DELAY_S_MAX:g} seconds, not {seconds:g}")

@@ -12,11 +12,12 @@ from msgspec.structs import replace
 
 from ..wire import ethernet, vlan
 from . import kinds
+from .call_kinds import CallFault
 from .faults import Direction, Fault, TrafficAttributes
 from .kinds import OWN_PLANES, Flows, Mode
 
 ORDER = get_args(kinds.Kind)
-_COUNT_THEMSELVES = kinds.StalledWatch, kinds.LostReply
+_COUNT_THEMSELVES = kinds.StalledWatch, CallFault
 LINKS_MAX = 4096
 """The most links for which one fault keeps state; the oldest is evicted."""
 BURST_S = 0.001
@@ -207,8 +208,8 @@ class FaultApplier:
             case kinds.Reorder(rate, hold_s):
                 if self in run.hit_by if run else rng.random() < rate:
                     return treatment.with_delivery_time(comes + hold_s, now)
-            case kinds.StalledWatch() | kinds.ClockSkew() | kinds.LostReply():
-                pass  # watches, clocks and lost_replies.py query the fault table themselves
+            case kinds.StalledWatch() | kinds.ClockSkew() | CallFault():
+                pass  # watches, clocks and calls/ query the fault table themselves
             case unknown:
                 assert_never(unknown)
         return treatment

@@ -13,9 +13,10 @@ from typing import ClassVar
 
 from ..errors import InvalidParameter
 from ..interfaces import Channel
-from .durations import span
+from .call_kinds import DelayedCall, ForgedAnswer, HeldReply, LostReply, LostRequest
+from .durations import check_delay, span
+from .planes import Plane as Plane
 
-DELAY_S_MAX = 60.0
 FLAP_S_MIN, FLAP_S_MAX = 0.01, 1800.0
 BURST_MAX = 10_000.0
 """The longest mean length of a burst of losses, in datagrams."""
@@ -23,38 +24,10 @@ _ROUNDING = 1e-9
 BITS_PER_S_MIN = 1_000.0
 BITS_PER_S_MAX = 100_000_000_000.0
 QUEUE_BYTES_MAX = 64 << 20
-WORD_MAX = 64
 MTU_MIN = 68
 MTU_MAX = 65_535
 CLOCK_RATE_MIN, CLOCK_RATE_MAX = 0.01, 100.0
 CLOCK_OFFSET_S_MAX = 366 * 86_400.0
-
-
-class Plane(StrEnum):
-    """Names the kinds of traffic that faults can apply to."""
-
-    DATA = "data"
-    """Frames of overlay networks."""
-    CABLE = "cable"
-    """Frames of the LAN that joins the hosts."""
-    CONTROL = "control"
-    """Calls between nodes."""
-    STORE = "store"
-    """Operations on the swarm's store. The store is not a node, so it has no name as a peer."""
-    TELEMETRY = "telemetry"
-    """Telemetry events that a node exports."""
-    NAMES = "names"
-    """Queries of containers to their name server."""
-    PORTS = "ports"
-    """Traffic to the published ports of a node. Its direction is always incoming."""
-    TRACKING = "tracking"
-    """Updates that remove a container's connections from the host's connection tracking."""
-    BALANCERS = "balancers"
-    """Updates to a node's load balancers that a service's task is draining or gone."""
-    CONTAINERS = "containers"
-    """Frames of containers, at the ports that send and receive them: also between two of one host."""
-    CLOCK = "clock"
-    """The clock of a node's leases and timers."""
 
 
 PLANE_OF = {Channel.DATA: Plane.DATA, Channel.CABLE: Plane.CABLE}
@@ -170,7 +143,7 @@ class Delay:
     jitter_s: float = 0.0
 
     def __post_init__(self) -> None:
-        _check_seconds("a delay", self.delay_s)
+        check_delay("a delay", self.delay_s)
         if not 0 <= self.jitter_s <= self.delay_s:
             raise InvalidParameter(f"jitter is 0 to the delay ({self.delay_s:g} s), not {self.jitter_s:g} s")
 
@@ -190,7 +163,7 @@ class Reorder:
 
     def __post_init__(self) -> None:
         _check_rate("reordering", self.rate)
-        _check_seconds("holding back", self.hold_s)
+        check_delay("holding back", self.hold_s)
 
     def describe(self) -> str:
         """Describe for users what share of packets is reordered, and how long they are held."""
@@ -268,26 +241,6 @@ class MtuLimit:
 
 
 @dataclass(frozen=True, slots=True)
-class LostReply:
-    """A fault that lets a request reach the server, but replaces the reply with a TCP reset.
-
-    The field ``request`` is a word to look for, such as "POST". Of the requests that contain this word, every
-    second one loses its reply.
-    """
-
-    planes: ClassVar[tuple[Plane, ...]] = (Plane.CONTAINERS,)
-    request: str
-
-    def __post_init__(self) -> None:
-        if not 0 < len(self.request) <= WORD_MAX:
-            raise InvalidParameter(f"name the request by a word of 1 to {WORD_MAX} characters, such as POST")
-
-    def describe(self) -> str:
-        """Describe for users which requests lose their reply."""
-        return f"every second {self.request} loses its reply"
-
-
-@dataclass(frozen=True, slots=True)
 class StalledWatch:
     """A fault that withholds the store's watch events while it is active. Reads and writes still work."""
 
@@ -329,6 +282,10 @@ Kind = (
     | Delay
     | Reorder
     | LostReply
+    | LostRequest
+    | HeldReply
+    | ForgedAnswer
+    | DelayedCall
     | StalledWatch
     | ClockSkew
 )
@@ -357,8 +314,3 @@ def _format_rate(rate: float) -> str:
 def _check_rate(what: str, rate: float) -> None:
     if not 0 < rate <= 1:
         raise InvalidParameter(f"the rate of {what} is above 0 and at most 1, not {rate:g}")
-
-
-def _check_seconds(what: str, seconds: float) -> None:
-    if not (math.isfinite(seconds) and 0 < seconds <= DELAY_S_MAX):
-        raise InvalidParameter(f"{what} takes above 0 and at most {DELAY_S_MAX:g} seconds, not {seconds:g}")

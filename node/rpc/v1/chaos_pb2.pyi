@@ -46,7 +46,7 @@ PLANE_CONTAINERS: Plane
 PLANE_BALANCERS: Plane
 
 class InjectRequest(_message.Message):
-    __slots__ = ("fault_id", "duration_s", "scope", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply")
+    __slots__ = ("fault_id", "duration_s", "scope", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply", "lost_request", "held_reply", "forged_answer", "delayed_call")
     FAULT_ID_FIELD_NUMBER: _ClassVar[int]
     DURATION_S_FIELD_NUMBER: _ClassVar[int]
     SCOPE_FIELD_NUMBER: _ClassVar[int]
@@ -61,6 +61,10 @@ class InjectRequest(_message.Message):
     STALLED_WATCH_FIELD_NUMBER: _ClassVar[int]
     CLOCK_SKEW_FIELD_NUMBER: _ClassVar[int]
     LOST_REPLY_FIELD_NUMBER: _ClassVar[int]
+    LOST_REQUEST_FIELD_NUMBER: _ClassVar[int]
+    HELD_REPLY_FIELD_NUMBER: _ClassVar[int]
+    FORGED_ANSWER_FIELD_NUMBER: _ClassVar[int]
+    DELAYED_CALL_FIELD_NUMBER: _ClassVar[int]
     fault_id: str
     duration_s: float
     scope: Scope
@@ -75,7 +79,11 @@ class InjectRequest(_message.Message):
     stalled_watch: StalledWatch
     clock_skew: ClockSkew
     lost_reply: LostReply
-    def __init__(self, fault_id: _Optional[str] = ..., duration_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ...) -> None: ...
+    lost_request: LostRequest
+    held_reply: HeldReply
+    forged_answer: ForgedAnswer
+    delayed_call: DelayedCall
+    def __init__(self, fault_id: _Optional[str] = ..., duration_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ..., lost_request: _Optional[_Union[LostRequest, _Mapping]] = ..., held_reply: _Optional[_Union[HeldReply, _Mapping]] = ..., forged_answer: _Optional[_Union[ForgedAnswer, _Mapping]] = ..., delayed_call: _Optional[_Union[DelayedCall, _Mapping]] = ...) -> None: ...
 
 class Scope(_message.Message):
     __slots__ = ("peers", "direction", "planes", "networks", "containers", "to", "protocols", "ports", "hosts")
@@ -180,10 +188,72 @@ class MtuLimit(_message.Message):
     def __init__(self, mtu: _Optional[int] = ...) -> None: ...
 
 class LostReply(_message.Message):
-    __slots__ = ("request",)
+    __slots__ = ("request", "skip", "times", "outside")
     REQUEST_FIELD_NUMBER: _ClassVar[int]
+    SKIP_FIELD_NUMBER: _ClassVar[int]
+    TIMES_FIELD_NUMBER: _ClassVar[int]
+    OUTSIDE_FIELD_NUMBER: _ClassVar[int]
     request: str
-    def __init__(self, request: _Optional[str] = ...) -> None: ...
+    skip: int
+    times: int
+    outside: bool
+    def __init__(self, request: _Optional[str] = ..., skip: _Optional[int] = ..., times: _Optional[int] = ..., outside: _Optional[bool] = ...) -> None: ...
+
+class LostRequest(_message.Message):
+    __slots__ = ("request", "skip", "times", "outside", "silent")
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    SKIP_FIELD_NUMBER: _ClassVar[int]
+    TIMES_FIELD_NUMBER: _ClassVar[int]
+    OUTSIDE_FIELD_NUMBER: _ClassVar[int]
+    SILENT_FIELD_NUMBER: _ClassVar[int]
+    request: str
+    skip: int
+    times: int
+    outside: bool
+    silent: bool
+    def __init__(self, request: _Optional[str] = ..., skip: _Optional[int] = ..., times: _Optional[int] = ..., outside: _Optional[bool] = ..., silent: _Optional[bool] = ...) -> None: ...
+
+class HeldReply(_message.Message):
+    __slots__ = ("request", "skip", "times", "outside", "until_next_request")
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    SKIP_FIELD_NUMBER: _ClassVar[int]
+    TIMES_FIELD_NUMBER: _ClassVar[int]
+    OUTSIDE_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_NEXT_REQUEST_FIELD_NUMBER: _ClassVar[int]
+    request: str
+    skip: int
+    times: int
+    outside: bool
+    until_next_request: bool
+    def __init__(self, request: _Optional[str] = ..., skip: _Optional[int] = ..., times: _Optional[int] = ..., outside: _Optional[bool] = ..., until_next_request: _Optional[bool] = ...) -> None: ...
+
+class ForgedAnswer(_message.Message):
+    __slots__ = ("request", "skip", "times", "outside", "status")
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    SKIP_FIELD_NUMBER: _ClassVar[int]
+    TIMES_FIELD_NUMBER: _ClassVar[int]
+    OUTSIDE_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    request: str
+    skip: int
+    times: int
+    outside: bool
+    status: int
+    def __init__(self, request: _Optional[str] = ..., skip: _Optional[int] = ..., times: _Optional[int] = ..., outside: _Optional[bool] = ..., status: _Optional[int] = ...) -> None: ...
+
+class DelayedCall(_message.Message):
+    __slots__ = ("request", "skip", "times", "outside", "delay_s")
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    SKIP_FIELD_NUMBER: _ClassVar[int]
+    TIMES_FIELD_NUMBER: _ClassVar[int]
+    OUTSIDE_FIELD_NUMBER: _ClassVar[int]
+    DELAY_S_FIELD_NUMBER: _ClassVar[int]
+    request: str
+    skip: int
+    times: int
+    outside: bool
+    delay_s: float
+    def __init__(self, request: _Optional[str] = ..., skip: _Optional[int] = ..., times: _Optional[int] = ..., outside: _Optional[bool] = ..., delay_s: _Optional[float] = ...) -> None: ...
 
 class StalledWatch(_message.Message):
     __slots__ = ()
@@ -220,7 +290,7 @@ class ListResponse(_message.Message):
     def __init__(self, faults: _Optional[_Iterable[_Union[Fault, _Mapping]]] = ..., counts: _Optional[_Iterable[_Union[FaultCount, _Mapping]]] = ...) -> None: ...
 
 class FaultCount(_message.Message):
-    __slots__ = ("fault_id", "hits", "matched", "is_over", "number", "own_hits", "own_matched")
+    __slots__ = ("fault_id", "hits", "matched", "is_over", "number", "own_hits", "own_matched", "unread")
     FAULT_ID_FIELD_NUMBER: _ClassVar[int]
     HITS_FIELD_NUMBER: _ClassVar[int]
     MATCHED_FIELD_NUMBER: _ClassVar[int]
@@ -228,6 +298,7 @@ class FaultCount(_message.Message):
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     OWN_HITS_FIELD_NUMBER: _ClassVar[int]
     OWN_MATCHED_FIELD_NUMBER: _ClassVar[int]
+    UNREAD_FIELD_NUMBER: _ClassVar[int]
     fault_id: str
     hits: int
     matched: int
@@ -235,14 +306,16 @@ class FaultCount(_message.Message):
     number: int
     own_hits: int
     own_matched: int
-    def __init__(self, fault_id: _Optional[str] = ..., hits: _Optional[int] = ..., matched: _Optional[int] = ..., is_over: _Optional[bool] = ..., number: _Optional[int] = ..., own_hits: _Optional[int] = ..., own_matched: _Optional[int] = ...) -> None: ...
+    unread: str
+    def __init__(self, fault_id: _Optional[str] = ..., hits: _Optional[int] = ..., matched: _Optional[int] = ..., is_over: _Optional[bool] = ..., number: _Optional[int] = ..., own_hits: _Optional[int] = ..., own_matched: _Optional[int] = ..., unread: _Optional[str] = ...) -> None: ...
 
 class Fault(_message.Message):
-    __slots__ = ("fault_id", "remaining_s", "scope", "hits", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply")
+    __slots__ = ("fault_id", "remaining_s", "scope", "hits", "unread", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply", "lost_request", "held_reply", "forged_answer", "delayed_call")
     FAULT_ID_FIELD_NUMBER: _ClassVar[int]
     REMAINING_S_FIELD_NUMBER: _ClassVar[int]
     SCOPE_FIELD_NUMBER: _ClassVar[int]
     HITS_FIELD_NUMBER: _ClassVar[int]
+    UNREAD_FIELD_NUMBER: _ClassVar[int]
     PARTITION_FIELD_NUMBER: _ClassVar[int]
     LOSS_FIELD_NUMBER: _ClassVar[int]
     DELAY_FIELD_NUMBER: _ClassVar[int]
@@ -254,10 +327,15 @@ class Fault(_message.Message):
     STALLED_WATCH_FIELD_NUMBER: _ClassVar[int]
     CLOCK_SKEW_FIELD_NUMBER: _ClassVar[int]
     LOST_REPLY_FIELD_NUMBER: _ClassVar[int]
+    LOST_REQUEST_FIELD_NUMBER: _ClassVar[int]
+    HELD_REPLY_FIELD_NUMBER: _ClassVar[int]
+    FORGED_ANSWER_FIELD_NUMBER: _ClassVar[int]
+    DELAYED_CALL_FIELD_NUMBER: _ClassVar[int]
     fault_id: str
     remaining_s: float
     scope: Scope
     hits: int
+    unread: str
     partition: Partition
     loss: Loss
     delay: Delay
@@ -269,7 +347,11 @@ class Fault(_message.Message):
     stalled_watch: StalledWatch
     clock_skew: ClockSkew
     lost_reply: LostReply
-    def __init__(self, fault_id: _Optional[str] = ..., remaining_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., hits: _Optional[int] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ...) -> None: ...
+    lost_request: LostRequest
+    held_reply: HeldReply
+    forged_answer: ForgedAnswer
+    delayed_call: DelayedCall
+    def __init__(self, fault_id: _Optional[str] = ..., remaining_s: _Optional[float] = ..., scope: _Optional[_Union[Scope, _Mapping]] = ..., hits: _Optional[int] = ..., unread: _Optional[str] = ..., partition: _Optional[_Union[Partition, _Mapping]] = ..., loss: _Optional[_Union[Loss, _Mapping]] = ..., delay: _Optional[_Union[Delay, _Mapping]] = ..., reorder: _Optional[_Union[Reorder, _Mapping]] = ..., duplicate: _Optional[_Union[Duplicate, _Mapping]] = ..., corrupt: _Optional[_Union[Corrupt, _Mapping]] = ..., bandwidth: _Optional[_Union[Bandwidth, _Mapping]] = ..., mtu_limit: _Optional[_Union[MtuLimit, _Mapping]] = ..., stalled_watch: _Optional[_Union[StalledWatch, _Mapping]] = ..., clock_skew: _Optional[_Union[ClockSkew, _Mapping]] = ..., lost_reply: _Optional[_Union[LostReply, _Mapping]] = ..., lost_request: _Optional[_Union[LostRequest, _Mapping]] = ..., held_reply: _Optional[_Union[HeldReply, _Mapping]] = ..., forged_answer: _Optional[_Union[ForgedAnswer, _Mapping]] = ..., delayed_call: _Optional[_Union[DelayedCall, _Mapping]] = ...) -> None: ...
 
 class HealRequest(_message.Message):
     __slots__ = ("fault_ids", "all")

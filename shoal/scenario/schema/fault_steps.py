@@ -15,9 +15,9 @@ from typing import Annotated, Literal, TypeAlias
 
 from shoal.node.chaos import kinds
 from shoal.node.chaos.durations import span
-from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.kinds import Flows, Mode, Plane
-from shoal.node.errors import InvalidParameter
+from shoal.scenario.schema.call_fault_steps import CallFaultStep
+from shoal.scenario.schema.call_fault_steps import LoseReplyStep as LoseReplyStep
 from shoal.scenario.schema.step import ChaosCliParameter, ChaosCommand, FaultStep
 from shoal.scenario.schema.values import Seconds, seconds
 
@@ -208,33 +208,6 @@ class MtuStep(FaultStep, tag="mtu", frozen=True, kw_only=True):
         return kinds.MtuLimit(self.mtu)
 
 
-class LoseReplyStep(FaultStep, tag="lose-reply", frozen=True, kw_only=True):
-    """Delivers a request to the server, but gives the client a TCP reset instead of the reply.
-
-    List the clients in `containers`. Only one in two matching requests loses its reply, so that a retry
-    succeeds.
-    """
-
-    request: str
-    """Selects the requests that have this word near their start, such as POST or COMMIT. Case is ignored."""
-
-    command = ChaosCommand(
-        "lose-reply",
-        """Deliver a request that has this word, and reset its connection in place of the reply.
-
-        Only every other matching request loses its reply, so that a retry succeeds.
-
-        shoal chaos lose-reply POST --container web --to payments
-        shoal chaos lose-reply COMMIT --container web --port 5432
-        """,
-    )
-
-    def to_impairment(self) -> kinds.LostReply:
-        if not self.containers or self.direction is not Direction.BOTH:
-            raise InvalidParameter("name the containers that send the request, and no direction")
-        return kinds.LostReply(self.request)
-
-
 class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):
     """Delays everything that the nodes send and receive, including their calls to each other and to etcd."""
 
@@ -414,4 +387,7 @@ class BackendsKeptStep(FaultStep, tag="backends-kept", frozen=True, kw_only=True
         return kinds.Partition()
 
 
-FAULT_STEPS = tuple(FaultStep.__subclasses__())
+FAULT_STEPS = (
+    *(row for row in FaultStep.__subclasses__() if row is not CallFaultStep),
+    *CallFaultStep.__subclasses__(),
+)

@@ -1,0 +1,146 @@
+"""Defines the faults that hit single calls. They are rows of the table in fault_steps.py."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from shoal.node.chaos import call_kinds
+from shoal.node.chaos.faults import Direction, IpProtocol
+from shoal.node.errors import InvalidParameter
+from shoal.scenario.schema.step import ChaosCliParameter, ChaosCommand, FaultStep
+from shoal.scenario.schema.values import Seconds
+
+
+class CallFaultStep(FaultStep, frozen=True, kw_only=True):
+    """The base class of faults that hit single calls. `containers` are the callers, and `to` the callees."""
+
+    request: str
+    """The kind of call, such as `POST`, `POST /orders/*`, `RPUSH` or `INSERT notes`. `*` selects all calls
+    except those that only set up a connection, also in protocols that Shoal cannot read."""
+    skip: Annotated[int, ChaosCliParameter("Spare this many matching calls first, on each node.")] = 0
+    times: Annotated[int, ChaosCliParameter("Hit at most this many calls on each node; 0 is no limit.")] = 0
+    outside: Annotated[
+        bool, ChaosCliParameter("Hit the calls that the containers receive from outside the cluster.")
+    ] = False
+
+    def _selection(self) -> tuple[str, int, int, bool]:
+        """Return the fields that all call faults have. Raises InvalidParameter."""
+        if not self.containers or self.direction is not Direction.BOTH:
+            verb = "receive" if self.outside else "send"
+            raise InvalidParameter(f"name the containers that {verb} the request, and no direction")
+        if self.outside and (self.to or self.peers):
+            raise InvalidParameter("with outside, the containers are the callees: leave out to and peers")
+        if self.protocols and IpProtocol.TCP not in self.protocols:
+            raise InvalidParameter("calls are read only from tcp: leave out the protocols")
+        return self.request, self.skip, self.times, self.outside
+
+
+class LoseReplyStep(CallFaultStep, tag="lose-reply", frozen=True, kw_only=True):
+    """Delivers a request to the server, but gives the client a TCP reset instead of the reply.
+
+    List the clients in `containers`. Without `times`, only one in two matching requests loses its reply, so
+    that a retry succeeds. Without `times` and `skip`, `request` can also be any word near a request's start.
+    """
+
+    command = ChaosCommand(
+        "lose-reply",
+        """Deliver a request of this kind, and reset its connection in place of the reply.
+
+        Without --times, only every other matching request loses its reply, so that a retry succeeds.
+
+        shoal chaos lose-reply POST --container web --to payments
+        shoal chaos lose-reply COMMIT --container web --port 5432
+        """,
+    )
+
+    def to_impairment(self) -> call_kinds.LostReply:
+        return call_kinds.LostReply(*self._selection())
+
+
+class LoseRequestStep(CallFaultStep, tag="lose-request", frozen=True, kw_only=True):
+    """Resets a connection in place of a request, which the server never executes.
+
+    List the clients in `containers`.
+    """
+
+    silent: Annotated[
+        bool, ChaosCliParameter("The client hears nothing, and gets its reset when the fault ends.")
+    ] = False
+
+    command = ChaosCommand(
+        "lose-request",
+        """Reset a connection in place of a request of this kind. The server never executes it.
+
+        shoal chaos lose-request POST --container web --to payments --times 1
+        shoal chaos lose-request RPUSH --container web --silent
+        """,
+    )
+
+    def to_impairment(self) -> call_kinds.LostRequest:
+        return call_kinds.LostRequest(*self._selection(), silent=self.silent)
+
+
+class HoldReplyStep(CallFaultStep, tag="hold-reply", frozen=True, kw_only=True):
+    """Delivers a request, but withholds the reply and all that follows it until the fault ends.
+
+    List the clients in `containers`.
+    """
+
+    until_next_request: Annotated[
+        bool, ChaosCliParameter("Deliver each reply with the next request, so the client stays one behind.")
+    ] = False
+
+    command = ChaosCommand(
+        "hold-reply",
+        """Deliver a request of this kind, and withhold its reply until the fault ends.
+
+        shoal chaos hold-reply POST --container web --to payments --for 1m
+        shoal chaos hold-reply GET --container web --times 1 --until-next-request
+        """,
+    )
+
+    def to_impairment(self) -> call_kinds.HeldReply:
+        return call_kinds.HeldReply(*self._selection(), until_next_request=self.until_next_request)
+
+
+class AnswerStep(CallFaultStep, tag="answer", frozen=True, kw_only=True):
+    """Answers an HTTP/1 request in place of the server, which never gets it.
+
+    List the clients in `containers`. The answer has no body, and closes the connection.
+    """
+
+    status: int
+    """The HTTP status of the answer, from 200 to 599."""
+
+    command = ChaosCommand(
+        "answer",
+        """Answer HTTP/1 requests of this kind with a status. The server never gets them.
+
+        shoal chaos answer POST 503 --container web --to payments
+        shoal chaos answer GET 429 --container web --times 3
+        """,
+    )
+
+    def to_impairment(self) -> call_kinds.ForgedAnswer:
+        return call_kinds.ForgedAnswer(*self._selection(), status=self.status)
+
+
+class DelayCallStep(CallFaultStep, tag="delay-call", frozen=True, kw_only=True):
+    """Delays a request, and all that follows it on its connection.
+
+    List the clients in `containers`.
+    """
+
+    delay: Seconds
+    """How long the request waits. It is sent earlier if the fault ends."""
+
+    command = ChaosCommand(
+        "delay-call",
+        """Delay the requests of this kind.
+
+        shoal chaos delay-call POST 2s --container web --to payments
+        """,
+    )
+
+    def to_impairment(self) -> call_kinds.DelayedCall:
+        return call_kinds.DelayedCall(*self._selection(), delay_s=self.delay)
