@@ -1,0 +1,57 @@
+"""Removes ids from the kinds of calls, and matches kinds with the patterns of users."""
+
+from __future__ import annotations
+
+import re
+
+MAX_KIND_LENGTH = 120
+_MAX_NAME_LENGTH = 40
+_NAME = re.compile(r"[A-Za-z0-9_.$-]*")
+_NAME_WITH_DIGIT = re.compile(
+    r"v\d{1,2}(\.\d{1,2})?((alpha|beta)\d?)?|r0|oauth[12]|saml2|s3|ec2|2fa|i18n|k8s|ipv[46]|base64|sha256",
+    re.IGNORECASE,
+)
+_ID = re.compile(r"\d|^[a-fA-F-]{8,}$|[A-Za-z]{32}")
+_SHORT_HUMP = re.compile(r"[A-Z][a-z]?(?![a-z])")
+_SERVICE = re.compile(r"([a-z][a-z0-9_]{0,23}\.){1,8}[A-Z][A-Za-z]{1,39}")
+_ORIGIN = re.compile(r"^[A-Za-z]+://[^/]*/?")
+
+
+def mask_path(target: str) -> str:
+    """Return the path of a URL without its query, and with `*` for each segment that looks like an id."""
+    path = _ORIGIN.sub("/", target.partition("?")[0].partition("#")[0])
+    segments = path.split("/", MAX_KIND_LENGTH)
+    return "/".join("*" if _is_id(segment) else segment for segment in segments)
+
+
+def matches_kind(pattern: str, kind: str) -> bool:
+    """Return whether `pattern` is `kind` or its leading words, in any case.
+
+    In a path, `*` matches one segment, and an id matches a masked one. The pattern "*" matches all kinds.
+    """
+    wanted, words = pattern.split(), kind.split()
+    if wanted == ["*"] or wanted == words:
+        return True
+    return 0 < len(wanted) <= len(words) and all(map(_matches_word, wanted, words))
+
+
+def _matches_word(pattern: str, word: str) -> bool:
+    if not word.startswith("/"):
+        return pattern.lower() == word.lower()
+    wanted, segments = pattern.split("/"), word.split("/")
+    return len(wanted) == len(segments) and all(map(_matches_segment, wanted, segments))
+
+
+def _matches_segment(pattern: str, segment: str) -> bool:
+    if segment == "*":
+        return _is_id(pattern)
+    return bool(segment) if pattern == "*" else pattern.lower() == segment.lower()
+
+
+def _is_id(segment: str) -> bool:
+    if _NAME_WITH_DIGIT.fullmatch(segment) or _SERVICE.fullmatch(segment):
+        return False
+    if len(segment) > _MAX_NAME_LENGTH or not _NAME.fullmatch(segment) or _ID.search(segment):
+        return True
+    # Random letters change their case more often than the words of a name in camel case do.
+    return not segment.isupper() and len(_SHORT_HUMP.findall(segment)) > 4

@@ -1,0 +1,151 @@
+"""Reads the calls of one TCP connection, in whichever protocol it uses."""
+
+from __future__ import annotations
+
+from ..model.call_protocols import CallProtocol
+from .conversation import Conversation, Parser, Request
+from .detection import detect_from_callee, detect_from_caller, detect_in_open_connection
+from .events import CallEvent
+from .stream import ByteStream, Content, Encrypted, Reading, summarize
+
+MAX_ATTEMPTS_TO_JOIN = 32
+
+
+class _Direction:
+    """The bytes of one end, and the generator that parses them."""
+
+    def __init__(self) -> None:
+        self.stream = ByteStream()
+        self.reading: Reading[None] | None = None
+
+
+class ConnectionReader:
+    """Implements `CallReader`. It never raises, and its memory is bounded.
+
+    What it cannot parse is opaque: a call of the kind "" is the caller's data up to the callee's next data.
+    Without `is_from_start`, the connection is opaque until the caller clearly begins a request.
+    """
+
+    def __init__(self, *, is_from_start: bool = True) -> None:
+        self.fallback_reason = ""
+        """The exception that has ended the parsing, if any."""
+        self._is_from_start = is_from_start
+        self._is_detecting = is_from_start
+        self._attempts_to_join = 0 if is_from_start else MAX_ATTEMPTS_TO_JOIN
+        self._calls = Conversation()
+        self._caller, self._callee = _Direction(), _Direction()
+        self._parser: Parser | None = None
+        self._opaque_protocol = CallProtocol.UNKNOWN
+
+    @property
+    def protocol(self) -> CallProtocol:
+        return self._parser.protocol if self._parser else self._opaque_protocol
+
+    def feed_from_caller(self, data: bytes) -> list[CallEvent]:
+        return self._feed(self._caller, data)
+
+    def feed_from_callee(self, data: bytes) -> list[CallEvent]:
+        return self._feed(self._callee, data)
+
+    def end_of_callee(self) -> list[CallEvent]:
+        """End the replies that have begun. One that the FIN cuts short has failed."""
+        if self._parser:
+            for call in list(self._calls.open_calls.values()):
+                if call.has_reply_begun:
+                    self._calls.end_reply(call, self._parser.outcome_at_close())
+        return self._calls.take_events()
+
+    def _feed(self, direction: _Direction, data: bytes) -> list[CallEvent]:
+        if not data:
+            return []
+        direction.stream.unread += data
+        try:
+            if not self._parser:
+                self._detect(direction)
+            if direction.reading:
+                next(direction.reading)
+        except Exception as error:  # noqa: BLE001 - even a parser's bug must not stop a node's traffic
+            self._fall_back(error)
+            if direction is self._callee and self._calls.open_calls and not direction.stream.unread:
+                direction.stream.unread += data
+        if not self._parser and not self._is_detecting:
+            self._read_opaque(self._other(direction))
+            self._read_opaque(direction)
+        return self._calls.take_events()
+
+    def _other(self, direction: _Direction) -> _Direction:
+        return self._callee if direction is self._caller else self._caller
+
+    def _detect(self, direction: _Direction) -> None:
+        is_caller = direction is self._caller
+        if self._is_detecting:
+            detect = detect_from_caller if is_caller else detect_from_callee
+            protocol = detect(bytes(direction.stream.unread))
+            # Only in HTTP/2 do both ends begin without waiting for each other.
+            if self._other(direction).stream.unread and protocol is not CallProtocol.HTTP2:
+                protocol = CallProtocol.UNKNOWN
+            if protocol:
+                self._start(protocol)
+        elif self._attempts_to_join and is_caller and not self._calls.open_calls:
+            self._attempts_to_join -= 1
+            self._start(detect_in_open_connection(bytes(direction.stream.unread)))
+
+    def _start(self, protocol: CallProtocol) -> None:
+        self._is_detecting = False
+        if protocol is CallProtocol.TLS:
+            raise Encrypted
+        self._parser = _create_parser(protocol, self._calls, self._is_from_start)
+        if self._parser:
+            self._caller.reading = self._parser.read_requests(self._caller.stream)
+            self._callee.reading = self._parser.read_replies(self._callee.stream)
+
+    def _fall_back(self, error: Exception) -> None:
+        self.fallback_reason = f"{type(error).__name__}: {error}"
+        self._parser = self._caller.reading = self._callee.reading = None
+        self._is_detecting = False
+        if isinstance(error, Encrypted):
+            self._opaque_protocol = CallProtocol.TLS
+            self._attempts_to_join = 0
+
+    def _read_opaque(self, direction: _Direction) -> None:
+        """Read bytes without parsing them. The callee's also end the calls that a parser has left open."""
+        data = direction.stream.take_available(len(direction.stream.unread))
+        if not data:
+            return
+        waiting = self._calls.open_calls.values()
+        if direction is self._caller:
+            call = next(reversed(waiting), None) or self._calls.begin_request(Request(""))
+            call.request.add(data)
+            return
+        content = summarize(data, Content())
+        if not waiting:
+            self._calls.push(content)
+        for call in list(waiting):
+            call.reply = content
+            self._calls.end_reply(call)
+
+
+def _create_parser(protocol: CallProtocol, calls: Conversation, is_from_start: bool) -> Parser | None:
+    # The imports are here so that a node starts without the parsers and their libraries.
+    match protocol:
+        case CallProtocol.HTTP1:
+            from .http1 import Http1Parser
+
+            return Http1Parser(calls)
+        case CallProtocol.HTTP2:
+            from .http2 import Http2Parser
+
+            return Http2Parser(calls)
+        case CallProtocol.REDIS:
+            from .redis import RedisParser
+
+            return RedisParser(calls)
+        case CallProtocol.POSTGRESQL:
+            from .postgresql import PostgresqlParser
+
+            return PostgresqlParser(calls, is_from_start=is_from_start)
+        case CallProtocol.MYSQL:
+            from .mysql import MysqlParser
+
+            return MysqlParser(calls, is_from_start=is_from_start)
+    return None

@@ -1,0 +1,192 @@
+"""Parses RESP2 and RESP3. hiredis does not fit, because it holds each value in memory as a whole."""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from dataclasses import dataclass, field
+
+from ..model.call_protocols import CallProtocol
+from .conversation import OK, Call, Conversation, Outcome, Parser, Request
+from .redis_commands import DECIDED_BY_ARGUMENTS, SUBSCRIPTIONS, describe_command
+from .stream import ByteStream, Content, Reading, Unreadable
+
+_MAX_WORDS = 16
+_MAX_WORD_BYTES = 40
+_LENGTH = re.compile(rb".(-1|\d{1,10})\r\n")
+_COMMAND = re.compile(rb"[A-Za-z_][\w.-]{0,31}")
+_ERROR_CODE = re.compile(rb"[A-Z]{2,24}\b")
+_MESSAGES = frozenset({"MESSAGE", "PMESSAGE", "SMESSAGE"})
+_OWN_TROUBLE = frozenset(
+    {"LOADING", "READONLY", "BUSY", "OOM", "MISCONF", "MASTERDOWN", "CLUSTERDOWN", "TRYAGAIN", "NOREPLICAS"}
+)
+
+
+@dataclass(slots=True)
+class _Waiting:
+    call: Call
+    command: str
+    confirmations: int = 1
+    """How many replies are still due, if the command is a subscription: one for each channel."""
+
+
+@dataclass(slots=True)
+class _Transaction:
+    has_write: bool = False
+    content: Content = field(default_factory=Content)
+
+
+class RedisParser(Parser):
+    protocol = CallProtocol.REDIS
+
+    def __init__(self, calls: Conversation) -> None:
+        super().__init__(calls)
+        self._waiting: deque[_Waiting] = deque()
+        self._transaction: _Transaction | None = None
+        self._are_arrays_pushed = False
+
+    def read_requests(self, stream: ByteStream) -> Reading[None]:
+        while True:
+            line = yield from stream.take_line()
+            content = Content()
+            call = None
+            if line.startswith(b"*"):
+                words: list[bytes] = []
+                count = _parse_length(line)
+                for index in range(count):
+                    word = yield from _read_string(stream, (yield from stream.take_line()), content)
+                    if index < _MAX_WORDS:
+                        words.append(word)
+                    if index == 0 and _parse_command(word) not in DECIDED_BY_ARGUMENTS:
+                        call = self._begin(words, count, content)
+            else:
+                words = line.split()
+                count = len(words)
+                content.add(line.strip())
+            if words:
+                self._calls.end_request(call or self._begin(words, count, content))
+                if self._transaction:
+                    self._transaction.content.include(content)
+
+    def _begin(self, words: list[bytes], count: int, content: Content) -> Call:
+        command = _parse_command(words[0])
+        arguments = [word.upper().decode("latin-1") for word in words[1:_MAX_WORDS]]
+        if command in ("SYNC", "PSYNC", "MONITOR") or [command, *arguments[:1]] == ["CLIENT", "REPLY"]:
+            raise Unreadable("commands no longer have one reply each")
+        request = describe_command(command, arguments)
+        if command == "MULTI":
+            self._transaction = self._transaction or _Transaction()
+        elif command in ("DISCARD", "RESET"):
+            self._transaction = None
+        elif self._transaction and command == "EXEC":
+            request = Request(command, is_write=self._transaction.has_write)
+            content.include(self._transaction.content)
+            self._transaction = None
+        elif self._transaction:
+            self._transaction.has_write |= request.is_write
+            request = Request(command, is_setup=request.is_setup)
+        call = self._calls.begin_request(request, content)
+        self._waiting.append(_Waiting(call, command, count - 1))
+        return call
+
+    def read_replies(self, stream: ByteStream) -> Reading[None]:
+        while True:
+            marker = yield from stream.peek(1)
+            if marker not in b"+-:$*_,#!=(%~>|":
+                raise Unreadable("a reply has no type")
+            first = self._waiting[0] if self._waiting else None
+            may_be_pushed = not first or self._are_arrays_pushed or first.command in SUBSCRIPTIONS
+            is_reply = marker not in b">|" and not (marker == b"*" and may_be_pushed)
+            if first and is_reply:
+                self._calls.begin_reply(first.call)
+            content = Content()
+            words = yield from _read_value(stream, content)
+            if marker == b"|":
+                continue  # attributes of the value that follows
+            topic = words[0].upper().decode("latin-1") if words and not is_reply else ""
+            if topic in SUBSCRIPTIONS:
+                self._are_arrays_pushed = marker == b"*" and words[-1] != b"0"
+                self._confirm(topic, content)
+            elif not first or marker == b">" or topic in _MESSAGES:
+                self._are_arrays_pushed |= marker == b"*" and topic in _MESSAGES
+                self._calls.push(content)
+            else:
+                self._answer(content, _outcome(first.command, marker, words))
+
+    def _confirm(self, command: str, content: Content) -> None:
+        if self._waiting and (first := self._waiting[0]).command == command:
+            self._calls.begin_reply(first.call)
+            first.confirmations -= 1
+            if first.confirmations <= 0:
+                self._answer(content, OK)
+
+    def _answer(self, content: Content, outcome: Outcome) -> None:
+        first = self._waiting.popleft()
+        first.call.reply = content
+        self._calls.end_reply(first.call, outcome)
+        if first.command == "RESET":
+            self._are_arrays_pushed = False
+
+
+def _outcome(command: str, marker: bytes, words: list[bytes]) -> Outcome:
+    if marker in b"-!":
+        code = _ERROR_CODE.match(words[0])
+        status = code[0].decode() if code else "ERR"
+        return Outcome("failed" if status in _OWN_TROUBLE else "refused", status)
+    if command == "EXEC" and (marker == b"_" or words == [b"*-1"]):
+        return Outcome("refused")  # a watched key has changed, so nothing was executed
+    return OK
+
+
+def _parse_command(word: bytes) -> str:
+    if not _COMMAND.fullmatch(word):
+        raise Unreadable("a command has no name")
+    return word.decode().upper()
+
+
+def _parse_length(line: bytes) -> int:
+    if length := _LENGTH.fullmatch(line):
+        return int(length[1])
+    raise Unreadable("a length is malformed")
+
+
+def _read_string(stream: ByteStream, line: bytes, content: Content) -> Reading[bytes]:
+    """Read the string that `line` announces, and return its beginning."""
+    length = _parse_length(line)
+    content.add_to_digest(line)
+    if length < 0:
+        return b""
+    word = yield from stream.take(min(length, _MAX_WORD_BYTES))
+    content.add(word)
+    if length > len(word):
+        yield from stream.pass_into(content, length - len(word))
+    if (yield from stream.take(2)) != b"\r\n":
+        raise Unreadable("a string is longer than announced")
+    return word
+
+
+def _read_value(stream: ByteStream, content: Content) -> Reading[list[bytes]]:
+    """Read one value of any depth, and return the beginnings of its first scalars."""
+    words: list[bytes] = []
+    missing, is_nested = 1, False
+    while missing:
+        line = yield from stream.take_line()
+        marker, word = line[:1], None
+        missing -= 1
+        if marker in b"$=!":
+            word = yield from _read_string(stream, line, content)
+        elif marker in b"*~>%|":
+            content.add_to_digest(line)
+            count = _parse_length(line)
+            missing += max(count, 0) * (2 if marker in b"%|" else 1) + (is_nested and marker == b"|")
+            if count < 0 and not is_nested:
+                word = line.strip()
+        elif marker in b"+-:_,#(":
+            content.add(line[1:-2])
+            word = line[1:-2][:_MAX_WORD_BYTES]
+        else:
+            raise Unreadable("a value has no type")
+        if word is not None and len(words) < _MAX_WORDS:
+            words.append(word)
+        is_nested = True
+    return words
