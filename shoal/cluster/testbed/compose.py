@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 import json
 import os
 import re
@@ -20,22 +21,23 @@ from shoal.cluster.testbed.compose_files import (
     run_command,
     run_compose_config,
 )
-from shoal.cluster.testbed.compose_readiness import (
-    ProjectStartFailed,
-    container_health_or_status,
-    raise_if_startup_failed,
-)
+from shoal.cluster.testbed.compose_idle import idle_definition
+from shoal.cluster.testbed.compose_readiness import ProjectStartFailed, wait_for_container
 from shoal.cluster.testbed.compose_refusals import describe_unsupported_keys
-from shoal.cluster.testbed.compose_secrets import learn_project_secrets, learn_unparsed_env_files
+from shoal.cluster.testbed.compose_secrets import (
+    learn_project_secrets,
+    learn_unparsed_env_files,
+    read_all_profiles,
+)
 from shoal.cluster.testbed.compose_volumes import volumes_by_host
 from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.machine import timeouts
 from shoal.masking.known import known_secrets
 from shoal.node.model.network import GATEWAY_BRIDGE
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
 from shoal.node.text import decode_text, without_terminal_codes
 from shoal.scenario.compose.host_services import replica_definition_for_host
+from shoal.scenario.compose.idle import ALL_PROFILES
 from shoal.scenario.compose.names import NAME
 from shoal.scenario.compose.networks import subnets_of, subnets_overlap
 from shoal.scenario.compose.project import DeployableComposeProject
@@ -44,8 +46,6 @@ from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import Unsupported, request_failure
 
-STEADY_S = 2.0
-"""How long a container must run after a restart, to count as running."""
 OUTPUT_LINES = 30
 """How many lines of a failed command are shown."""
 WARNING = re.compile(r'\blevel=warning msg="((?:[^"\\]|\\.)+)"|^\s*(?:WARN\[\d+\]|WARNING:|!) (.+)')
@@ -53,7 +53,6 @@ WARNING = re.compile(r'\blevel=warning msg="((?:[^"\\]|\\.)+)"|^\s*(?:WARN\[\d+\
 HOST_WARNING = re.compile(r"\s*([\w.-]+) +(?!Error |Skipped |Warning )(\S+ .*\S)\s*")
 """Matches a service's name and an engine warning. A progress line has one word there, such as "Pulling"."""
 VARIABLE = re.compile(r"\$\$|\$\{?(\w+)")
-POLL_S = 0.2
 COMPLETED = "service_completed_successfully"
 
 
@@ -139,10 +138,11 @@ def read_model(
             f"{' '.join(compose_command())} config prints no project in JSON for {named}. "
             f"If that file has services, use another Compose: {compose_binary.install_instructions()}"
         )
-    learn_project_secrets(paths, model, variables or {}, warn)
+    whole = read_all_profiles(paths, variables or {}, warn) or model
+    learn_project_secrets(paths, whole, variables or {}, warn)  # local tests may use those of any profile
     if reason := next(describe_unsupported_keys(model), None):
         raise InvalidComposeProject(f"{named}: {reason}")
-    return model
+    return model if whole == model else {**model, ALL_PROFILES: whole}
 
 
 def project_env_var_assignments(file: Path | Sequence[Path]) -> list[str]:
@@ -229,7 +229,7 @@ class ComposeProjectRunner:
     """Starts a Compose project on a live cluster, and removes the project afterwards.
 
     The removal deletes the project's volumes, but keeps its images. The callback ``log`` receives progress
-    messages, and the callback ``warn`` receives warnings.
+    messages, and the callback ``warn`` receives warnings. Without ``builds``, it uses the earlier images.
     """
 
     def __init__(
@@ -238,8 +238,11 @@ class ComposeProjectRunner:
         testbed: LiveTestbed,
         log: Callable[[str], None],
         warn: Callable[[str], None] = lambda _: None,
+        *,
+        builds: bool = True,
     ) -> None:
-        self._project, self._testbed, self._log, self._warn = project, testbed, log, warn
+        self._builds = builds
+        self.project, self._testbed, self._log, self._warn = project, testbed, log, warn
         self._file = project.compose_file_for_hosts()
         self._volumes: dict[str, dict[str, Any]] = {}
         """The section `volumes` of the file for each host."""
@@ -254,9 +257,12 @@ class ComposeProjectRunner:
         services = self._file["services"] | dict(services or {})
         return json.dumps(self._file | {"services": services, "volumes": self._volumes[node]})
 
-    async def build_and_start_services(self, docker: DockerClient) -> None:
-        """Build and start all services, and wait until they are healthy. Raises StepFailed, Unsupported."""
-        project = self._project
+    async def build_and_start_services(self, docker: DockerClient, may_fail: str = "") -> None:
+        """Build and start all services, and wait until all but ``may_fail`` are healthy.
+
+        Raises StepFailed and Unsupported.
+        """
+        project = self.project
         for warning in project.compatibility_warnings():
             self._warn(warning)
         dockerfiles = _read_dockerfiles(project)
@@ -265,7 +271,7 @@ class ComposeProjectRunner:
             for node in self._volumes:
                 await self._reject_existing_volumes(node)
                 await self._warn_if_subnets_overlap_gwbridge(node)
-                for name in project.services_to_build_on_host(node, dockerfiles):
+                for name in project.services_to_build_on_host(node, dockerfiles) if self._builds else ():
                     self._log(f"Building {name} on {node}")
                     await self._run_compose(node, "build", name)
                 self._used.append(node)
@@ -279,7 +285,8 @@ class ComposeProjectRunner:
                 for node in dict.fromkeys(project.hosts_of(name)):
                     await self._start_service(docker, name, node)
             for name in project.services_in_dependency_order:
-                await self._wait_for_service(docker, name, ends=False)
+                if name != may_fail:
+                    await self._wait_for_service(docker, name, ends=False)
         except ProjectStartFailed:
             self._testbed.crash_logs.scan_new_lines()
             if troubles := self._testbed.crash_logs.troubles:  # the project may be right
@@ -307,7 +314,7 @@ class ComposeProjectRunner:
         """
         if ok(answer := await self._testbed.request(node, "GET", f"/networks/{GATEWAY_BRIDGE}")):
             gateway = json.loads(answer.text)["IPAM"]["Config"][0]["Gateway"]
-            for subnet in subnets_of(self._project.model):
+            for subnet in subnets_of(self.project.model):
                 if subnets_overlap(subnet, gateway):
                     self._warn(
                         f"the subnet {subnet} overlaps {GATEWAY_BRIDGE} of this cluster, so packets can take "
@@ -360,12 +367,13 @@ class ComposeProjectRunner:
 
     async def _start_service(self, docker: DockerClient, service: str, node: str) -> None:
         """Start the replicas of a service that belong on one host."""
-        replicas = self._project.containers_of(service)
+        replicas = self.project.containers_of(service)
         here = {name: container for name, container in replicas.items() if container.on == node}
         self._log(f"Starting {service} on {node}")
         for count, name in enumerate(here, start=1):
             # Each replica has a name of its own, so each needs its own file. The last call starts them all.
-            replica = replica_definition_for_host(self._project, service, [*replicas].index(name) + 1)
+            replica = replica_definition_for_host(self.project, service, [*replicas].index(name) + 1)
+            replica = idle_definition(replica) if service in self.project.idle else replica
             options = ["--no-deps", "--quiet-pull", f"--scale={service}={count}"]
             options += ["--detach" if count == len(here) else "--no-start"]
             options += ["--no-recreate"] if count > 1 else []
@@ -381,32 +389,21 @@ class ComposeProjectRunner:
                     f"the container of {service} cannot get the name {name}: {error_message(renamed)}",
                     request_failure(renamed),
                 )
-            docker.containers[name] = self._project.make_tracked_container(service, container)
+            docker.containers[name] = self.project.make_tracked_container(service, container)
             await self._reject_substituted_image(docker, name, node)
 
     async def _wait_for_service(self, docker: DockerClient, service: str, *, ends: bool) -> None:
-        for name in self._project.containers_of(service):
-            begun = changed = timeouts.now()
-            started, is_logged = "", False
-            while True:
-                if not ok(answer := await docker.send_container_request(name, "GET", "/json")):
-                    raise ProjectStartFailed(error_message(answer), request_failure(answer))
-                shown, now = json.loads(answer.text), timeouts.now()
-                state, restarts = shown["State"], shown["RestartCount"]
-                if state["StartedAt"] != started:
-                    started, changed = state["StartedAt"], now
-                status = container_health_or_status(state)
-                if status == "exited" and not state["ExitCode"]:
-                    docker.containers[name].expected = False
-                    break
-                steady = not restarts or now - changed >= STEADY_S
-                if not ends and (status == "healthy" or (status == "running" and steady)):
-                    break
-                raise_if_startup_failed(name, state, restarts, now - begun)
-                if not is_logged:
-                    self._log(f"Waiting for {name}{' to end' if ends else ''}: it is {status}")
-                    is_logged = True
-                await asyncio.sleep(POLL_S)
+        for name in self.project.containers_of(service):
+            await wait_for_container(docker, name, self._log, ends=ends)
+
+    async def make_idle(self, docker: DockerClient, service: str) -> None:
+        """Replace the containers of a service by ones that only wait. Raises StepFailed, Unsupported."""
+        self.project = dataclasses.replace(self.project, idle=(*self.project.idle, service))
+        for name in self.project.containers_of(service):
+            if not ok(answer := await docker.remove_container(name)):
+                raise ProjectStartFailed(error_message(answer), request_failure(answer))
+        for node in dict.fromkeys(self.project.hosts_of(service)):
+            await self._start_service(docker, service, node)
 
     async def compose_down(self) -> list[str]:
         """Run `docker compose down --volumes` on the project's hosts; return a message for each failure."""

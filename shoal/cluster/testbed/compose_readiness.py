@@ -1,13 +1,20 @@
-"""Decides when to give up waiting for a container of a Compose project to start."""
+"""Waits for a container of a Compose project to start, and decides when to give up."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import asyncio
+import json
+from collections.abc import Callable, Mapping
 from typing import Any
 
+from shoal.machine import timeouts
+from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.worlds.failure_facts import CERTAIN_EXIT_CODES, FailureFacts
-from shoal.scenario.worlds.testbed import StepFailed
+from shoal.scenario.worlds.testbed import StepFailed, request_failure
 
+POLL_S = 0.2
+STEADY_S = 2.0
+"""How long a container must run after a restart, to count as running."""
 READY_S = 600.0
 """The timeout for a service to become healthy, or for a one-shot service to exit."""
 RESTARTS_MAX, RESTARTING_S = 5, 20.0
@@ -38,3 +45,30 @@ def raise_if_startup_failed(name: str, state: Mapping[str, Any], restarts: int, 
     if status in ("exited", "unhealthy") or waited_s > READY_S:
         facts = FailureFacts(cause, is_certain=state["ExitCode"] in CERTAIN_EXIT_CODES)
         raise ProjectStartFailed(f"the service {name} does not come up: it is {status}{code}", facts)
+
+
+async def wait_for_container(
+    docker: DockerClient, name: str, log: Callable[[str], None], *, ends: bool
+) -> None:
+    """Wait until a container is ready, or with ``ends`` until it has ended. Raises ProjectStartFailed."""
+    begun = changed = timeouts.now()
+    started, is_logged = "", False
+    while True:
+        if not ok(answer := await docker.send_container_request(name, "GET", "/json")):
+            raise ProjectStartFailed(error_message(answer), request_failure(answer))
+        shown, now = json.loads(answer.text), timeouts.now()
+        state, restarts = shown["State"], shown["RestartCount"]
+        if state["StartedAt"] != started:
+            started, changed = state["StartedAt"], now
+        status = container_health_or_status(state)
+        if status == "exited" and not state["ExitCode"]:
+            docker.containers[name].expected = False
+            break
+        steady = not restarts or now - changed >= STEADY_S
+        if not ends and (status == "healthy" or (status == "running" and steady)):
+            break
+        raise_if_startup_failed(name, state, restarts, now - begun)
+        if not is_logged:
+            log(f"Waiting for {name}{' to end' if ends else ''}: it is {status}")
+            is_logged = True
+        await asyncio.sleep(POLL_S)

@@ -37,6 +37,19 @@ def learn_unparsed_env_files(paths: Sequence[Path]) -> None:
                 known_secrets.add_variables({f".env/{name}": value}, Source.AMBIENT)
 
 
+def read_all_profiles(
+    paths: Sequence[Path], chosen: Mapping[str, str], warn: Callable[[str], None]
+) -> Mapping[str, Any] | None:
+    """Return a project with all its profiles; None if it has no profile, or an invalid one."""
+    if "profiles" not in locate_project(paths).read_compose_files():
+        return None
+    done = run_compose_config(paths, variables={**chosen, "COMPOSE_PROFILES": "*"})
+    if done.returncode:
+        warn("reports do not mask the secrets of inactive profiles, because one of them is not valid")
+        return None
+    return dict(json.loads(done.stdout))
+
+
 def learn_project_secrets(
     paths: Sequence[Path], model: Mapping[str, Any], chosen: Mapping[str, str], warn: Callable[[str], None]
 ) -> None:
@@ -47,12 +60,6 @@ def learn_project_secrets(
     """
     location = locate_project(paths)
     written = location.read_compose_files()
-    if "profiles" in written:  # tests on this machine may use the secrets of a service that does not start
-        done = run_compose_config(paths, variables={**chosen, "COMPOSE_PROFILES": "*"})
-        if done.returncode:
-            warn("reports do not mask the secrets of inactive profiles, because one of them is not valid")
-        else:
-            model = json.loads(done.stdout)
     known_secrets.add_public_names([*_public_names(model), *chosen.values()])
     variables: dict[str, str] = {}
     env_files = location.env_files

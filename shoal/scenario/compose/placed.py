@@ -45,6 +45,8 @@ class ComposeProjectOnHosts:
     place: Mapping[str, str | tuple[str, ...]]
     nodes: tuple[str, ...] = dataclasses.field(default=("node-1", "node-2", "node-3"), kw_only=True)
     data: Mapping[str, Folders] = dataclasses.field(default_factory=dict, kw_only=True)
+    idle: tuple[str, ...] = dataclasses.field(default=(), kw_only=True)
+    """The services whose containers wait instead of running their own program."""
 
     @cached_property
     def services_in_dependency_order(self) -> dict[str, Any]:

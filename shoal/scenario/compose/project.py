@@ -12,6 +12,7 @@ from typing import Any
 
 from shoal.scenario.compose import deploy
 from shoal.scenario.compose.host_services import service_definition_for_host, unsupported_log_driver
+from shoal.scenario.compose.idle import with_services_enabled
 from shoal.scenario.compose.names import (
     CLIENT,
     NAME,
@@ -39,11 +40,16 @@ class DeployableComposeProject(ComposeProjectOnHosts):
     @classmethod
     def from_compose_model(cls, model: Mapping[str, Any], scenario: Scenario) -> DeployableComposeProject:
         """Create the project from its Compose configuration and a scenario's hosts and data folders."""
-        return cls(model, scenario.place, nodes=node_names(scenario), data=scenario.data)
+        idle = getattr(scenario, "idle", ())
+        model = with_services_enabled(model, idle)
+        return cls(model, scenario.place, nodes=node_names(scenario), data=scenario.data, idle=idle)
 
     def find_scenario_errors(self, scenario: Scenario) -> Iterator[Problem]:
         """Validate a scenario against this Compose project, and yield (path, message) for each error."""
-        return project_problems(self, scenario)
+        for name in self.idle:
+            if name not in self.model["services"]:
+                yield ("idle",), f'there is no service "{name}": name a service of the Compose project'
+        yield from project_problems(self, scenario)
 
     def multi_host_notes(self, scenario: Scenario) -> Iterator[str]:
         """Yield a note for each Compose feature that behaves differently when services span several hosts."""

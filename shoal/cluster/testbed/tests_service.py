@@ -1,0 +1,105 @@
+"""Decides whether the service of `shoal try --in` serves, or runs tests once and ends.
+
+A service of the second kind becomes idle: its container only waits, and each test run is a command in it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import json
+from collections.abc import Sequence
+from pathlib import PurePath
+
+from shoal.cluster.testbed.compose import ComposeProjectRunner
+from shoal.cluster.testbed.compose_readiness import POLL_S
+from shoal.cluster.testbed.compose_refusals import describe_unsupported_keys
+from shoal.machine import timeouts
+from shoal.scenario.compose import deploy
+from shoal.scenario.compose.idle import unescaped, with_services_enabled
+from shoal.scenario.compose.names import Model
+from shoal.scenario.docker.client import DockerClient, ok
+from shoal.scenario.worlds.testbed import Unsupported
+
+WATCH_S = 15.0
+"""A program that runs for longer counts as a server, if the Compose file leaves that open."""
+WAITING_PROGRAMS = ("sleep", "tail")
+_SWITCHES = ("--compatibility", "--dry-run", "--all-resources", "--verbose", "--debug", "-D")
+"""The options before the verb of `docker compose` that take no value."""
+
+
+def refuse_compose_command(command: Sequence[str]) -> None:
+    """Raise Unsupported if a test command for this machine is `docker compose run` or `exec`."""
+    words = [
+        PurePath(word).name
+        for before, word in itertools.pairwise(["", *command])
+        if not word.startswith("-") and (not before.startswith("-") or "=" in before or before in _SWITCHES)
+    ]
+    match words:
+        case ["docker", "compose", ("run" | "exec") as verb, *_] | [
+            "docker-compose",
+            ("run" | "exec") as verb,
+            *_,
+        ]:
+            raise Unsupported(
+                f"docker compose {verb} would use your own Docker engine, where Shoal makes no faults: "
+                "write --in SERVICE, or --in SERVICE -- COMMAND"
+            )
+
+
+def with_tests_service(model: Model, name: str, command: tuple[str, ...]) -> tuple[Model, tuple[str, ...]]:
+    """Return the model with the service ``name`` (if any), and the scenario's `idle`. Raises Unsupported."""
+    has_inactive_profile = name not in model["services"]
+    model = with_services_enabled(model, [name])
+    if name not in model["services"]:
+        return model, ()
+    if reason := next(describe_unsupported_keys(model), None):
+        raise Unsupported(reason)
+    if not command:
+        if dependents := _dependents(model, name):
+            raise Unsupported(
+                f"--in needs a command, because {dependents[0]} depends on {name}: write it after --"
+            )
+        return model, (name,)
+    own = unescaped(model["services"][name].get("command"))
+    is_own_command = bool(own) and own[: len(command)] == command[: len(own)]
+    return model, (name,) if _may_end(model, name) and (has_inactive_profile or is_own_command) else ()
+
+
+async def start_with_tests_service(running: ComposeProjectRunner, name: str, docker: DockerClient) -> None:
+    """Start a project, and make the service ``name`` (if any) idle if its own program turns out to end.
+
+    ``running.project.idle`` has the result. Raises StepFailed and Unsupported.
+    """
+    project = running.project
+    if not name or name in project.idle or not _may_end(project.model, name):
+        await running.build_and_start_services(docker)
+        return
+    await running.build_and_start_services(docker, may_fail=name)
+    if await _ends_soon(docker, next(iter(project.containers_of(name)))):
+        await running.make_idle(docker, name)
+
+
+def _dependents(model: Model, name: str) -> list[str]:
+    return [other for other, service in model["services"].items() if name in service.get("depends_on", ())]
+
+
+def _may_end(model: Model, name: str) -> bool:
+    """Return whether nothing in the Compose file shows that a service serves."""
+    service = model["services"][name]
+    check = service.get("healthcheck")
+    serves = service.get("ports") or (check and not check.get("disable")) or _dependents(model, name)
+    return not serves and deploy.restart_policy(service) == "no"
+
+
+async def _ends_soon(docker: DockerClient, container: str) -> bool:
+    deadline = timeouts.now() + WATCH_S
+    while ok(answer := await docker.send_container_request(container, "GET", "/json")):
+        shown = json.loads(answer.text)
+        if shown["State"]["Status"] == "exited":
+            return True
+        programs = {PurePath(word).name for word in (shown["Path"], *shown["Args"][:1])}
+        if programs.intersection(WAITING_PROGRAMS) or timeouts.now() > deadline:
+            break
+        await asyncio.sleep(POLL_S)
+    return False
