@@ -1,0 +1,1 @@
+"""Measures which published bugs of real libraries `shoal try` finds."""

@@ -1,0 +1,18 @@
+import os
+import time
+
+import redis
+from celery import Celery
+
+queue = Celery("tasks", broker="redis://redis/0")
+if os.environ["VARIANT"] == "fixed":
+    # A worker looks for overdue jobs when it starts, and then only every 100 s.
+    # So the timeout must be shorter than a restart.
+    queue.conf.update(task_acks_late=True, broker_transport_options={"visibility_timeout": 1})
+store = redis.Redis("redis", db=1)
+
+
+@queue.task
+def render(name):
+    time.sleep(0.5)
+    store.set(name, 1)

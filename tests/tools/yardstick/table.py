@@ -1,0 +1,158 @@
+"""Lists the published bugs, and the projects that have them."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from tests.tools.real_bugs.builds import Build
+from tests.tools.yardstick.libraries import npm, pypi
+
+MINIMUM_FOUND = 11
+VARIANTS = ("bug", "fixed")
+
+
+@dataclass(frozen=True)
+class OtherBug:
+    """A verified bug that the repaired variant still has."""
+
+    service: str
+    kind: str
+    source: str
+
+
+@dataclass(frozen=True)
+class Project:
+    """A folder of projects/, which is copied over the folder common/."""
+
+    name: str
+    tests: str
+    """A class of smoke.py."""
+    libraries: Build | None = None
+    fixed_libraries: Build | None = None
+    """Given if the repair is an upgrade."""
+    server: Build | None = None
+    other_bugs: tuple[OtherBug, ...] = ()
+
+    def variables(self, variant: str) -> dict[str, str]:
+        """Return the variables for its Compose file, and install the packages first if necessary."""
+        variables = {"VARIANT": variant, **(self.server.variables() if self.server else {})}
+        upgraded = self.fixed_libraries if variant == "fixed" else None
+        if libraries := upgraded or self.libraries:
+            variables["LIBRARIES"] = str(libraries.folder())
+        return variables
+
+
+@dataclass(frozen=True)
+class Bug:
+    """A published bug, and the findings that describe it."""
+
+    report: str
+    project: Project
+    service: str
+    kinds: tuple[str, ...]
+    trigger: str = "trigger.yaml"
+    expected_miss: str = ""
+    """Why `shoal try` cannot find it."""
+
+
+FLASK = "flask==3.1.2", "gunicorn==23.0.0"
+PSYCOPG = "psycopg2-binary==2.9.10"
+PG = "pg@8.16.3"
+IOREDIS = "ioredis@5.8.2"
+HAPROXY = "haproxy", "liblua5.3-0", "libopentracing-c-wrapper0", "libopentracing1", "libjemalloc2"
+CELERY = Project(
+    "celery",
+    "Jobs",
+    pypi("celery==5.4.0", "kombu==5.3.7", "redis==5.0.8", *FLASK),
+    pypi("celery==5.4.0", "kombu==5.4.2", "redis==5.0.8", *FLASK),
+    other_bugs=(
+        OtherBug("worker", "dead-connection", "it hangs after a lost host, probably celery/celery#7468"),
+    ),
+)
+
+BUGS = {
+    "bullmq-outage": Bug(
+        "taskforcesh/bullmq#4585",
+        Project("bullmq-outage", "Jobs", npm("bullmq@6.1.2", IOREDIS), npm("bullmq@6.9.0", IOREDIS)),
+        "worker",
+        ("gives-up", "stays-broken"),
+    ),
+    "haproxy-dns": Bug(
+        "kelda/kelda#756",
+        Project("haproxy-dns", "Greeting", server=Build("2.6.12", "bookworm", HAPROXY)),
+        "proxy",
+        ("stale-address",),
+    ),
+    "celery-reconnect": Bug("celery/celery#8091", CELERY, "worker", ("stays-broken", "gives-up")),
+    "redis-py-twice": Bug(
+        "redis/redis-py#3554",
+        Project("redis-py-twice", "Notes", pypi("redis==6.4.0", *FLASK)),
+        "web",
+        ("unsafe-retry",),
+    ),
+    "celery-lost-job": Bug("celery/celery#7924", CELERY, "worker", ("lost-job",), "trigger-lost-job.yaml"),
+    "pg-pool-crash": Bug(
+        "brianc/node-postgres#1324",
+        Project("pg-pool-crash", "Notes", npm(PG)),
+        "web",
+        ("crash", "hidden-exit"),
+    ),
+    "django-stale": Bug(
+        "django/django#11335",
+        Project("django-stale", "Notes", pypi("django==5.2.7", "gunicorn==23.0.0", PSYCOPG)),
+        "web",
+        ("stale-connection",),
+    ),
+    "nats-gives-up": Bug(
+        "nats-io/nats.node#23",
+        Project(
+            "nats-gives-up",
+            "Greeting",
+            npm("nats@2.29.3"),
+            server=Build("2.9.10", "bookworm", ("nats-server",)),
+        ),
+        "web",
+        ("gives-up", "stays-broken"),
+    ),
+    "mongoose-first-connect": Bug(
+        "Automattic/mongoose#5169",
+        Project(
+            "mongoose-first-connect",
+            "Notes",
+            npm("mongoose@7.8.7"),
+            server=Build("4.2.15", "conda-forge", ("mongodb",)),
+        ),
+        "web",
+        ("start-order",),
+    ),
+    "redis-py-cancel": Bug(
+        "redis/redis-py#2624",
+        Project(
+            "redis-py-cancel",
+            "Notes",
+            pypi("redis==4.5.1", "aiohttp==3.12.15"),
+            pypi("redis==4.5.5", "aiohttp==3.12.15"),
+        ),
+        "web",
+        ("wrong-reply",),
+    ),
+    "ioredis-readonly": Bug(
+        "redis/ioredis#144",
+        Project("ioredis-readonly", "Notes", npm(IOREDIS)),
+        "web",
+        ("stays-broken", "stale-address"),
+        expected_miss="no experiment turns a running primary into a replica",
+    ),
+    "knex-idle": Bug(
+        "moby/moby#31208",
+        Project("knex-idle", "Notes", npm("knex@3.1.0", PG)),
+        "web",
+        ("idle-connection", "dead-connection"),
+    ),
+    "synapse-pool": Bug(
+        "matrix-org/synapse#8574",
+        Project("synapse-pool", "Matrix", pypi("matrix-synapse==1.163.2", PSYCOPG)),
+        "synapse",
+        ("stays-broken", "gives-up"),
+    ),
+}
