@@ -1,0 +1,210 @@
+"""Parses version 3 of PostgreSQL's protocol. A call is the login, a Query, an Execute or a preparation.
+
+Without a transaction, the server commits at Sync, and may send rows and CommandComplete before that. So the
+reply to such a write begins only with ReadyForQuery.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from dataclasses import dataclass
+
+from ..model.call_protocols import CallProtocol
+from .conversation import LOGIN, MAX_OPEN_CALLS, OK, Call, Conversation, Outcome, Parser, Request
+from .sql import Effect, Statement, parse_statements
+from .sql_connection import PREPARE, Prepared, PreparedStatements, Transaction
+from .stream import ByteStream, Content, Encrypted, Reading, Unreadable, summarize
+
+_CANCEL, _SSL, _GSS = 80877102, 80877103, 80877104
+_MAX_NAME_BYTES = 63
+_MAX_UNANSWERED = 4 * MAX_OPEN_CALLS
+_OWN_TROUBLE = ("08", "53", "57", "58", "XX", "F0", "25006")  # the last is a write to a standby
+_SQLSTATE = re.compile(rb"[0-9A-Z]{5}")
+_QUERY, _PARSE, _BIND, _DESCRIBE, _EXECUTE, _CLOSE, _FLUSH, _SYNC, _FUNCTION = b"QPBDECHSF"
+_COPY_DATA, _READY, _ERROR, _NOTIFICATION = b"dZEA"
+_LAST_REPLIES = {_PARSE: b"1", _BIND: b"2", _CLOSE: b"3", _DESCRIBE: b"Tn", _EXECUTE: b"CIs"}
+"""The replies that finish each message of the extended protocol. ReadyForQuery finishes all others."""
+_RESULTS = b"DCIsdV"
+
+
+@dataclass(slots=True)
+class _Unanswered:
+    tag: int
+    call: Call | None = None
+    commits_later: bool = False
+
+
+class PostgresqlParser(Parser):
+    protocol = CallProtocol.POSTGRESQL
+
+    def __init__(self, calls: Conversation, *, is_from_start: bool) -> None:
+        super().__init__(calls)
+        self._is_from_start = is_from_start
+        self._asks_for_encryption = False
+        self._transaction = Transaction()
+        self._statements, self._portals = PreparedStatements(), PreparedStatements()
+        self._unanswered: deque[_Unanswered] = deque()
+        self._tags_without_call: set[int] = set()
+        self._last_parsed = Content()
+        self._uncommitted: list[Call] = []
+        self._copying: Call | None = None
+        self._outcome = OK
+
+    def read_requests(self, stream: ByteStream) -> Reading[None]:
+        if self._is_from_start:
+            yield from self._read_startup(stream)
+        while True:
+            tag, length = yield from _read_header(stream, b"QPBDECHSFdcfpX")
+            if tag in b"dcf":
+                yield from self._read_copy(stream, tag, length)
+            else:
+                self._on_request(tag, *(yield from stream.take_head(length)))
+
+    def _read_startup(self, stream: ByteStream) -> Reading[None]:
+        while True:
+            length = int.from_bytes((yield from stream.take(4)))
+            code = int.from_bytes((yield from stream.take(length - 4))[:4])
+            if code != _CANCEL and not self._unanswered:
+                self._expect(_Unanswered(_QUERY, self._calls.add_whole_request(LOGIN)))
+            self._asks_for_encryption = code in (_SSL, _GSS)
+            if not self._asks_for_encryption:
+                return
+
+    def _read_copy(self, stream: ByteStream, tag: int, length: int) -> Reading[None]:
+        call = self._copying
+        # The server ignores a Sync between the Execute of a COPY and the end of its data.
+        if call and len(self._unanswered) > 1:
+            before, last = self._unanswered[-2], self._unanswered[-1]
+            if before.call is call and last.tag == _SYNC:
+                self._unanswered.pop()
+        yield from stream.pass_into(call.request if call else Content(), length)
+        if call and tag != _COPY_DATA:
+            self._transaction.add_rows(call.request)
+            self._calls.end_request(call)
+            self._copying = None
+
+    def _on_request(self, tag: int, head: bytes, rest: Content) -> None:
+        if tag == _QUERY:
+            self._execute(tag, parse_statements(head, is_mysql=False), summarize(head, rest))
+        elif tag == _EXECUTE:
+            portal = self._portals.get(_split_name(head)[0])
+            self._execute(tag, [portal.statement], Content(portal.size, portal.digest))
+        elif tag == _FUNCTION:
+            self._execute(tag, [Statement("FUNCTION", Effect.READ)], summarize(head, rest))
+        elif tag in _LAST_REPLIES:
+            self._prepare(tag, head, rest)
+            self._tags_without_call.add(tag)
+            self._expect(_Unanswered(tag))
+        elif tag == _SYNC:
+            self._expect(_Unanswered(tag))
+            self._begin_preparation()
+        elif tag == _FLUSH and _BIND not in self._tags_without_call:  # after Bind, an Execute will follow
+            self._begin_preparation()
+
+    def _prepare(self, tag: int, head: bytes, rest: Content) -> None:
+        name, after = _split_name(head)
+        if tag == _PARSE:
+            sql = after.partition(b"\0")[0]
+            content = self._last_parsed = summarize(sql, rest)
+            statement = parse_statements(sql, is_mysql=False)[0]
+            self._statements.add(name, Prepared(statement, content.size, content.digest))
+        elif tag == _BIND:
+            statement_name, parameters = _split_name(after)
+            prepared = self._statements.get(statement_name)
+            content = Content(prepared.size, prepared.digest)
+            content.include(summarize(parameters, rest))
+            self._portals.add(name, Prepared(prepared.statement, content.size, content.digest))
+        elif tag == _CLOSE:
+            (self._statements if head[:1] == b"S" else self._portals).remove(_split_name(head[1:])[0])
+
+    def _begin_preparation(self) -> None:
+        if self._tags_without_call and self._unanswered:
+            request = Request("CLOSE", is_setup=True) if self._tags_without_call == {_CLOSE} else PREPARE
+            self._unanswered[-1].call = self._calls.add_whole_request(request, self._last_parsed)
+        self._tags_without_call.clear()
+        self._last_parsed = Content()
+
+    def _execute(self, tag: int, statements: list[Statement], content: Content) -> None:
+        self._tags_without_call.clear()
+        call = self._calls.begin_request(self._transaction.describe(statements, content), content)
+        is_commit = tag == _EXECUTE and statements[0].effect is Effect.COMMIT
+        self._expect(_Unanswered(tag, call, commits_later=call.is_write and not is_commit))
+        if any(statement.awaits_rows for statement in statements):
+            self._copying = call
+        else:
+            self._calls.end_request(call)
+
+    def _expect(self, message: _Unanswered) -> None:
+        if len(self._unanswered) >= _MAX_UNANSWERED:
+            raise Unreadable("too many messages wait for a reply")
+        self._unanswered.append(message)
+
+    def read_replies(self, stream: ByteStream) -> Reading[None]:
+        while True:
+            if (yield from stream.peek(1)) != b"E" and self._asks_for_encryption:
+                self._asks_for_encryption = False
+                if (answer := stream.take_available(1)) != b"N":
+                    raise Encrypted if answer == b"S" else Unreadable("the connection uses GSSAPI")
+                continue
+            tag, length = yield from _read_header(stream, b"123ACDEGHIKNRSTVZcdnstv")
+            first = self._unanswered[0] if self._unanswered else None
+            if tag in _RESULTS and first and first.call:
+                if not first.commits_later:
+                    self._calls.begin_reply(first.call)
+                yield from stream.pass_into(first.call.reply, length)
+            else:
+                self._on_status(tag, *(yield from stream.take_head(length)))
+            if first and tag in _LAST_REPLIES.get(first.tag, b""):
+                self._unanswered.popleft()
+                if first.call and first.commits_later:
+                    self._uncommitted.append(first.call)
+                elif first.call:
+                    self._calls.end_reply(first.call)
+
+    def _on_status(self, tag: int, head: bytes, rest: Content) -> None:
+        if tag == _NOTIFICATION:
+            self._calls.push(summarize(head[4:], rest))
+        elif tag == _ERROR:
+            self._outcome = _parse_error(head)
+            # No ReadyForQuery follows a fatal error, and none comes before the caller's Sync.
+            self._end_calls_until_sync()
+        elif tag == _READY:
+            for _ in range(self._end_calls_until_sync()):
+                self._unanswered.popleft()
+            self._outcome = OK
+            if not any(message.call for message in self._unanswered):
+                self._transaction.correct(is_open=head != b"I", has_failed=head == b"E")
+
+    def _end_calls_until_sync(self) -> int:
+        """End the calls that the next ReadyForQuery covers, and return the number of their messages."""
+        calls, self._uncommitted = self._uncommitted, []
+        count = 0
+        for message in self._unanswered:
+            count += 1
+            if message.call:
+                calls.append(message.call)
+            if message.tag not in _LAST_REPLIES:
+                break
+        for call in calls:
+            self._calls.end_reply(call, self._outcome)
+        return count
+
+
+def _read_header(stream: ByteStream, known_tags: bytes) -> Reading[tuple[int, int]]:
+    header = yield from stream.take(5)
+    length = int.from_bytes(header[1:]) - 4
+    if header[0] not in known_tags or not 0 <= length < 2**30:
+        raise Unreadable("a message is unknown")
+    return header[0], length
+
+
+def _split_name(data: bytes) -> tuple[bytes, bytes]:
+    name, _, after = data.partition(b"\0")
+    return name[:_MAX_NAME_BYTES], after
+
+
+def _parse_error(body: bytes) -> Outcome:
+    state = next((field[1:] for field in body.split(b"\0") if field.startswith(b"C")), b"")
+    status = state.decode() if _SQLSTATE.fullmatch(state) else ""
+    return Outcome("failed" if status.startswith(_OWN_TROUBLE) else "refused", status)

@@ -1,0 +1,101 @@
+"""Follows the transaction and the prepared statements of one connection to a database."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from .conversation import Request
+from .sql import Effect, Statement
+from .stream import Content
+
+MAX_STATEMENTS = 4096
+PREPARE = Request("PREPARE", is_setup=True)
+
+
+class Prepared(NamedTuple):
+    """A statement, and the size and checksum of its text and of any parameters that are bound to it."""
+
+    statement: Statement
+    size: int = 0
+    digest: int = 0
+    parameter_count: int = 0
+
+
+_UNSEEN = Prepared(Statement("EXECUTE", Effect.READ))
+
+
+class PreparedStatements:
+    """Keeps the statements that were used most recently. Any other has the kind "EXECUTE"."""
+
+    def __init__(self) -> None:
+        self._by_name: OrderedDict[bytes, Prepared] = OrderedDict()
+
+    def add(self, name: bytes, prepared: Prepared) -> None:
+        self.remove(name)
+        self._by_name[name] = prepared
+        if len(self._by_name) > MAX_STATEMENTS:
+            self._by_name.popitem(last=False)
+
+    def get(self, name: bytes) -> Prepared:
+        if name not in self._by_name:
+            return _UNSEEN
+        self._by_name.move_to_end(name)
+        return self._by_name[name]
+
+    def remove(self, name: bytes) -> None:
+        self._by_name.pop(name, None)
+
+
+class Transaction:
+    """Predicts from the requests whether a transaction is open, since a pipeline runs ahead of the replies."""
+
+    def __init__(self) -> None:
+        self.is_autocommit = True
+        self._is_open = False
+        self._has_failed = False
+        self._first_write = ""
+        self._writes = Content()
+
+    def correct(self, *, is_open: bool, has_failed: bool = False) -> None:
+        """Take the state that the server reports, once it has answered all requests."""
+        self._is_open, self._has_failed = is_open, has_failed
+        if not is_open:
+            self._first_write, self._writes = "", Content()
+
+    def describe(self, statements: Iterable[Statement], content: Content) -> Request:
+        """Follow the statements of one call, and name it after the most telling one.
+
+        A commit adds its writes to `content`, so that only commits of equal writes look like retries.
+        """
+        requests = [self._follow(statement, content) for statement in statements]
+        return min(requests, key=lambda request: (not request.is_write, request.is_setup))
+
+    def add_rows(self, content: Content) -> None:
+        """Count data that follows its statement among the writes."""
+        self._writes.include(content)
+
+    def _follow(self, statement: Statement, content: Content) -> Request:
+        match statement.effect:
+            case Effect.READ:
+                return Request(statement.kind, is_blocking=statement.is_blocking)
+            case Effect.WRITE if self._is_open or not self.is_autocommit:
+                self._first_write = self._first_write or statement.kind
+                self._writes.add_to_digest(content.digest.to_bytes(4))
+                return Request(statement.kind)
+            case Effect.WRITE | Effect.COMMITTING_WRITE:
+                self.correct(is_open=False)
+                return Request(statement.kind, is_write=True)
+            case Effect.COMMIT:
+                write = "" if self._has_failed else self._first_write
+                content.add_to_digest(self._writes.digest.to_bytes(4))
+                self.correct(is_open=False)
+                return Request(f"COMMIT of {write}", is_write=True) if write else Request("COMMIT")
+            case Effect.BEGIN:
+                self._is_open = True
+            case Effect.ROLLBACK:
+                self.correct(is_open=False)
+            case Effect.SETUP if statement.kind == "ROLLBACK":  # to a savepoint
+                self._has_failed = False
+        return Request(statement.kind, is_setup=True)
