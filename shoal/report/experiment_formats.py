@@ -7,9 +7,16 @@ from typing import Any
 
 import msgspec
 
-from shoal.report.experiment_table import experiment_detail_lines
+from shoal.report.experiment_details import (
+    experiment_detail_lines,
+    finding_detail_lines,
+    indent_lines,
+    row_of,
+)
 from shoal.report.junit import UNDECIDED, JUnitCase, as_xml, build_test_suite
-from shoal.scenario.results.experiments import TryCommandResult
+from shoal.report.try_summary import finding_headline, worst_first
+from shoal.scenario.results.experiments import ExperimentResultRow, TryCommandResult
+from shoal.scenario.results.try_findings import TryFinding
 
 
 def as_json(result: TryCommandResult) -> dict[str, Any]:
@@ -20,25 +27,38 @@ def as_json(result: TryCommandResult) -> dict[str, Any]:
 def as_junit(result: TryCommandResult) -> str:
     """Return the result of `shoal try` as JUnit XML, with a test case for each fault experiment.
 
-    Experiments that were planned but did not run are marked as skipped.
+    Experiments that were planned but did not run are marked as skipped. A finding without an experiment
+    gets a case of its own.
     """
-    cases = []
-    for row in result.rows:
-        case = JUnitCase(
-            row.name,
-            row.took_s,
-            lines=[row.effect, *experiment_detail_lines(row, output_lines=len(row.output))],
+    findings = [(found, row_of(found, result.rows)) for found in worst_first(result.findings)]
+    cases = [
+        _test_case(
+            row.name, [found for found, own in findings if own is row or found.id in row.findings], row
         )
-        if row.is_bad:
-            case.element = "failure"
-        elif row.effect == "undecided":
-            case.element = "error"
-        else:
-            case.output = "\n".join(case.lines)
-        cases.append(case)
+        for row in result.rows
+    ]
+    cases += [_test_case(found.id, [found], None) for found, row in findings if row is None]
     cases += [JUnitCase(name, 0.0, "skipped", [result.stopped]) for name in result.left_out]
     if result.stopped:
-        cases.append(JUnitCase(UNDECIDED, 0.0, "error", [result.stopped, result.output]))
+        cases.append(JUnitCase(UNDECIDED, 0.0, "error", [result.stopped, result.output, result.logs]))
     root = ElementTree.Element("testsuites")
     root.append(build_test_suite(f"shoal try: {result.title}", result.title, cases, result.lasted_s))
     return as_xml(root)
+
+
+def _test_case(name: str, findings: list[TryFinding], row: ExperimentResultRow | None) -> JUnitCase:
+    case = JUnitCase(name, row.took_s if row else 0.0)
+    for found in findings:
+        case.lines += [
+            finding_headline(found),
+            *indent_lines(finding_detail_lines(found, None, len(found.log_lines))),
+        ]
+    if row:
+        case.lines += [row.effect, *experiment_detail_lines(row, output_lines=len(row.output))]
+    if any(found.fails_run for found in findings) or (row and row.is_bad):
+        case.element = "failure"
+    elif row and row.effect == "undecided":
+        case.element = "error"
+    else:
+        case.output = "\n".join(case.lines)
+    return case

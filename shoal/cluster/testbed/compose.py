@@ -14,28 +14,26 @@ from pathlib import Path
 from typing import Any
 
 from shoal.cluster.live import compose_binary
+from shoal.cluster.testbed import compose_secrets
 from shoal.cluster.testbed.compose_files import (
     COMPOSE_VARIABLES,
     compose_command,
     locate_project,
+    read_dockerfile,
     run_command,
     run_compose_config,
 )
 from shoal.cluster.testbed.compose_idle import idle_definition
 from shoal.cluster.testbed.compose_readiness import ProjectStartFailed, wait_for_container
 from shoal.cluster.testbed.compose_refusals import describe_unsupported_keys
-from shoal.cluster.testbed.compose_secrets import (
-    learn_project_secrets,
-    learn_unparsed_env_files,
-    read_all_profiles,
-)
+from shoal.cluster.testbed.compose_removal import remove_project
 from shoal.cluster.testbed.compose_volumes import volumes_by_host
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.masking.known import known_secrets
 from shoal.node.model.network import GATEWAY_BRIDGE
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
-from shoal.node.text import decode_text, without_terminal_codes
+from shoal.node.text import without_terminal_codes
 from shoal.scenario.compose.host_services import replica_definition_for_host
 from shoal.scenario.compose.idle import ALL_PROFILES
 from shoal.scenario.compose.names import NAME
@@ -124,7 +122,7 @@ def read_model(
     From then on, reports mask the project's secrets.
     """
     paths = _as_paths(file)
-    learn_unparsed_env_files(paths)
+    compose_secrets.learn_unparsed_env_files(paths)
     done, named = run_compose_config(paths, variables=variables), ", ".join(map(str, paths))
     if done.returncode:
         depends_on_caller = "required variable" in done.stderr or "env file" in done.stderr
@@ -138,8 +136,9 @@ def read_model(
             f"{' '.join(compose_command())} config prints no project in JSON for {named}. "
             f"If that file has services, use another Compose: {compose_binary.install_instructions()}"
         )
-    whole = read_all_profiles(paths, variables or {}, warn) or model
-    learn_project_secrets(paths, whole, variables or {}, warn)  # local tests may use those of any profile
+    # Tests on this machine may use the secrets of a service that does not start.
+    whole = compose_secrets.read_all_profiles(paths, variables or {}, warn) or model
+    compose_secrets.learn_project_secrets(paths, whole, variables or {}, warn)
     if reason := next(describe_unsupported_keys(model), None):
         raise InvalidComposeProject(f"{named}: {reason}")
     return model if whole == model else {**model, ALL_PROFILES: whole}
@@ -164,7 +163,7 @@ def project_env_var_assignments(file: Path | Sequence[Path]) -> list[str]:
 
 def _read_dockerfiles(project: DeployableComposeProject) -> dict[str, str]:
     return {
-        name: _read_dockerfile(service["build"])
+        name: read_dockerfile(service["build"])
         for name, service in project.services_in_dependency_order.items()
         if "build" in service
     }
@@ -216,15 +215,6 @@ def pull_image(name: str, socket: Path) -> str:
     return done.stdout
 
 
-def _read_dockerfile(build: Mapping[str, Any]) -> str:
-    """Return the text of a Dockerfile; "" if it is not on this machine."""
-    file = Path(build.get("context", ""), build.get("dockerfile", "Dockerfile"))
-    try:
-        return decode_text(file.read_bytes(), strict=False)
-    except OSError:
-        return ""
-
-
 class ComposeProjectRunner:
     """Starts a Compose project on a live cluster, and removes the project afterwards.
 
@@ -248,9 +238,6 @@ class ComposeProjectRunner:
         """The section `volumes` of the file for each host."""
         self._used: list[str] = []
         testbed.project = NAME
-
-    def _docker_cli_environment(self, node: str) -> dict[str, str]:
-        return _docker_environment_for_socket(self._testbed.configs[node].socket_path)
 
     def _compose_file_for(self, node: str, services: Mapping[str, Any] | None = None) -> str:
         """Return the Compose file for a host, as JSON. ``services`` overrides service definitions by name."""
@@ -346,7 +333,7 @@ class ComposeProjectRunner:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
-            env=self._docker_cli_environment(node),
+            env=_docker_environment_for_socket(self._testbed.configs[node].socket_path),
         )
         try:
             output, _ = await process.communicate(self._compose_file_for(node, services).encode())
@@ -394,7 +381,9 @@ class ComposeProjectRunner:
 
     async def _wait_for_service(self, docker: DockerClient, service: str, *, ends: bool) -> None:
         for name in self.project.containers_of(service):
-            await wait_for_container(docker, name, self._log, ends=ends)
+            await wait_for_container(
+                docker, name, self._log, ends=ends, is_patient=self._testbed.is_disposable
+            )
 
     async def make_idle(self, docker: DockerClient, service: str) -> None:
         """Replace the containers of a service by ones that only wait. Raises StepFailed, Unsupported."""
@@ -406,17 +395,6 @@ class ComposeProjectRunner:
             await self._start_service(docker, service, node)
 
     async def compose_down(self) -> list[str]:
-        """Run `docker compose down --volumes` on the project's hosts; return a message for each failure."""
-        problems = []
-        for node in self._used:
-            command = (*_compose_command_reading_stdin(), "down", "--volumes", "--timeout", "0")
-            done = await asyncio.to_thread(
-                run_command,
-                *command,
-                input=self._compose_file_for(node),
-                env=self._docker_cli_environment(node),
-                start_new_session=True,  # the terminal's Ctrl-C must not end the cleanup
-            )
-            if done.returncode:
-                problems.append(f"the project stays on {node}: {last_line(done.stderr)}")
-        return problems
+        """Remove the project, as `docker compose down --volumes` does; return a message for each failure."""
+        volumes = {node: self._volumes[node] for node in self._used}
+        return await remove_project(self._testbed, self._file["services"], volumes)

@@ -196,3 +196,8 @@ def read_text_if_possible(file: Path) -> str:
         return decode_text(file.read_bytes(), strict=False) if file.is_file() else ""
     except OSError:
         return ""
+
+
+def read_dockerfile(build: Mapping[str, Any]) -> str:
+    """Return the text of a Dockerfile; "" if it is not on this machine."""
+    return read_text_if_possible(Path(build.get("context", ""), build.get("dockerfile", "Dockerfile")))

@@ -17,6 +17,8 @@ STEADY_S = 2.0
 """How long a container must run after a restart, to count as running."""
 READY_S = 600.0
 """The timeout for a service to become healthy, or for a one-shot service to exit."""
+UNHEALTHY_S = 120.0
+"""A slow starter whose health check has no `start_period` is unhealthy before it becomes healthy."""
 RESTARTS_MAX, RESTARTING_S = 5, 20.0
 """Give up on a crash loop only after both limits: many programs crash until their database is ready."""
 
@@ -48,11 +50,14 @@ def raise_if_startup_failed(name: str, state: Mapping[str, Any], restarts: int, 
 
 
 async def wait_for_container(
-    docker: DockerClient, name: str, log: Callable[[str], None], *, ends: bool
+    docker: DockerClient, name: str, log: Callable[[str], None], *, ends: bool, is_patient: bool
 ) -> None:
-    """Wait until a container is ready, or with ``ends`` until it has ended. Raises ProjectStartFailed."""
+    """Wait until a container is ready, or with ``ends`` until it has ended. Raises ProjectStartFailed.
+
+    With ``is_patient``, it may be unhealthy for UNHEALTHY_S.
+    """
     begun = changed = timeouts.now()
-    started, is_logged = "", False
+    started, logged = "", set[bool]()
     while True:
         if not ok(answer := await docker.send_container_request(name, "GET", "/json")):
             raise ProjectStartFailed(error_message(answer), request_failure(answer))
@@ -67,8 +72,9 @@ async def wait_for_container(
         steady = not restarts or now - changed >= STEADY_S
         if not ends and (status == "healthy" or (status == "running" and steady)):
             break
-        raise_if_startup_failed(name, state, restarts, now - begun)
-        if not is_logged:
+        if not (is_patient and status == "unhealthy" and now - begun < UNHEALTHY_S):
+            raise_if_startup_failed(name, state, restarts, now - begun)
+        if (is_unhealthy := status == "unhealthy") not in logged:
             log(f"Waiting for {name}{' to end' if ends else ''}: it is {status}")
-            is_logged = True
+            logged.add(is_unhealthy)
         await asyncio.sleep(POLL_S)

@@ -8,14 +8,13 @@ from pathlib import PurePosixPath
 from typing import Any
 from urllib.parse import quote
 
+from shoal.scenario.compose.names import PROJECT_LABEL
 from shoal.scenario.compose.volumes import SHARED_LABEL
 from shoal.scenario.docker.client import ok
 from shoal.scenario.docker.commands import TrackedContainer
 from shoal.scenario.schema.containers import normalize_folder_paths
 from shoal.scenario.validation.data_folders import ADVICE
 from shoal.scenario.worlds.testbed import Outcome, Testbed
-
-_PROJECT = "com.docker.compose.project"
 
 
 class _ReplacementRefused(Exception):
@@ -37,7 +36,7 @@ async def recreate_with_empty_volumes(testbed: Testbed, name: str, placed: Track
         await ask("DELETE", f"/containers/{quote(name)}?force=1&v=1")
         for volume in volumes:
             await ask("DELETE", f"/volumes/{quote(volume['Name'])}?force=1")
-            if _PROJECT in (volume["Labels"] or {}):  # the others were anonymous
+            if PROJECT_LABEL in (volume["Labels"] or {}):  # the others were anonymous
                 await ask("POST", "/volumes/create", {key: volume[key] for key in ("Name", "Labels")})
         await ask("POST", f"/containers/create?name={quote(name)}", _create_request_body(inspected))
         await ask("POST", f"/containers/{quote(name)}/start")
@@ -69,7 +68,7 @@ async def _private_volumes(
                 testbed, placed.node, "GET", f"/containers/json?all=1&filters={query}"
             )
             labels = volume["Labels"] or {}
-            is_ours = labels.get(_PROJECT) == inspected["Config"]["Labels"].get(_PROJECT)
+            is_ours = labels.get(PROJECT_LABEL) == inspected["Config"]["Labels"].get(_PROJECT)
             is_anonymous = "com.docker.volume.anonymous" in labels and mount["Name"] not in _mount_sources(
                 inspected
             )

@@ -19,6 +19,7 @@ Model: TypeAlias = Mapping[str, Any]
 
 NAME = "play"
 """The Compose project name of a run. It is not the user's, because its volumes are removed at the end."""
+PROJECT_LABEL, SERVICE_LABEL = "com.docker.compose.project", "com.docker.compose.service"
 CLIENT = "client"
 CONTAINER_FIELDS = ("container", "containers", "to", "source", "addresses", "runs_in")
 NETWORK_FIELDS = ("network", "networks")

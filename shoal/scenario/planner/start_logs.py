@@ -9,7 +9,7 @@ from typing import Any
 
 from shoal.masking.known import known_secrets
 from shoal.node.text import without_terminal_codes
-from shoal.scenario.compose.names import NAME
+from shoal.scenario.compose.names import NAME, PROJECT_LABEL
 from shoal.scenario.docker.client import error_message, ok
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.play.run import Run
@@ -17,7 +17,6 @@ from shoal.scenario.worlds.testbed import Testbed
 
 LINES_IF_WELL, LINES_IF_FAILED = 4, 12
 LINE_MAX = 300
-PROJECT_LABEL = "com.docker.compose.project"
 
 
 async def describe_containers(run: Run) -> str:
@@ -34,7 +33,7 @@ async def describe_containers(run: Run) -> str:
         last = [*dict.fromkeys(filter(None, own))][: LINES_IF_FAILED if _has_failed(shown) else LINES_IF_WELL]
         lines += [f"{name}: {_describe_state(shown)}", *(f"  {line}" for line in reversed(last))]
     # A secret that is cut in two would not be masked later.
-    return "\n".join(known_secrets.mask(line)[:LINE_MAX] for line in lines)
+    return "\n".join(known_secrets.mask_text(line)[:LINE_MAX] for line in lines)
 
 
 async def _inspect_project(testbed: Testbed, node: str, problems: list[str]) -> list[Any]:

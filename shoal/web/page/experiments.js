@@ -1,10 +1,11 @@
-// The report of `shoal try`: the call graph with its bad services and links, the table, and the evidence of each row.
+// The report of `shoal try`: the findings with their calls, the call graph, the table, and the evidence of each row.
 import { html, nothing, render } from "./vendor/lit-html.js";
 import { callGraph } from "./graph.js";
 import { LOOKS, SIGNS, command, folded, logLine, prose, table } from "./parts.js";
 import { counted, listed } from "./swarm.js";
 
-const NOTICE_MS = 3000;
+const NOTICE_MS = 3000, CALLS_MAX = 30, KINDS_UNFOLDED = 15;
+const ENDINGS = { pending: "still waiting", abandoned: "the caller gave up", broken: "the connection broke" };
 
 const targetOf = (row) => (row.caller ? `${row.caller} → ${row.service}` : row.service);
 const nameOf = (row) => `${targetOf(row)} (${row.fault})`;
@@ -15,21 +16,78 @@ const hasEvidence = (row) => row.is_bad || remarksOf(row) || row.reasons.length 
 
 function lookOf(row) {
   if (row.is_bad) return "bad";
-  if (remarksOf(row)) return "warning";
+  if (remarksOf(row) || row.findings.length) return "warning";
   return { unaffected: "good", "fails meanwhile": "" }[row.effect] ?? "warning";
 }
 
 /** Returns the few words that mark a service or a link in the graph. */
 function markOf(row) {
+  if (row.findings.length) return row.findings[0].split(":")[0].replaceAll("-", " ");
   if (row.is_bad || !remarksOf(row)) return row.effect.replace(" meanwhile", "");
   return silenceOf(row) ? "not called again" : "exits";
 }
 
-function sentenceOf({ rows, undecided }) {
-  const bad = rows.filter((row) => row.is_bad), hanging = rows.filter((row) => row.effect === "hangs meanwhile");
-  if (bad.length) return `${bad.length} of ${counted(rows.length, "experiment")} failed: ${listed(bad.map(nameOf))}`;
+const labelOf = (finding) => (finding.is_accepted ? "accepted" : finding.severity);
+
+function sentenceOf({ found, rows, undecided }) {
+  const failing = found.filter((finding) => finding.fails_run), bad = rows.filter((row) => row.is_bad);
+  const count = (label) => found.filter((finding) => labelOf(finding) === label).length;
+  const counts = ["error", "warning", "accepted"].filter(count).map((label) => counted(count(label), label === "accepted" ? "accepted finding" : label));
+  const made = counted(rows.length, "experiment");
+  if (failing.length) return `${counts.join(", ")} in ${made}`;
+  if (bad.length) return `${bad.length} of ${made} failed: ${listed(bad.map(nameOf))}`;
   if (undecided.length) return `Not decided: ${undecided[0]}`;
-  return `Nothing stayed broken in ${counted(rows.length, "experiment")}${hanging.length ? `, but the tests hung during ${hanging.length}` : ""}`;
+  return `${[count("accepted") ? "No new errors" : "No errors", ...counts].join(", ")} in ${made}`;
+}
+
+/** Returns the requests and the ends of some calls, in the order of time. */
+function arrowsOf(calls) {
+  const ofCall = (call, index) => {
+    const isLost = call.fault === "lose-request", isAnswered = !(call.outcome in ENDINGS);
+    const said = (...parts) => `${index + 1}. ${parts.filter(Boolean).join(", ")}`, fault = call.fault && `fault: ${call.fault}`;
+    const ending = isAnswered ? [call.outcome, call.status].join(" ").trim() : ENDINGS[call.outcome];
+    return [
+      { at: call.began, from: call.caller, to: call.callee, text: said(call.kind || "call", isLost && fault), look: isLost ? "bad lost" : "" },
+      { at: call.ended ?? Infinity, from: call.callee, to: call.caller, text: said(ending, !isLost && fault),
+        look: `reply ${call.fault ? "bad" : call.outcome === "ok" ? "" : "warning"} ${call.fault === "lose-reply" ? "lost" : isAnswered ? "" : "absent"}` },
+    ];
+  };
+  return calls.flatMap(ofCall).sort((one, other) => one.at - other.at || 0);
+}
+
+function sequenceOf(title, calls, lanes) {
+  if (!calls.length) return nothing;
+  const line = ({ at, from, to, text, look }) => {
+    const start = lanes.indexOf(from), end = lanes.indexOf(to);
+    return html`<li aria-label="${from} to ${to}: ${text}"><span class="soft">${at === Infinity ? "" : `${at.toFixed(3)} s`}</span>
+      <div class="call ${look} ${end < start ? "leftward" : ""}" style="--first: ${Math.min(start, end)}; --span: ${Math.abs(end - start) || 0.5}">${text}</div></li>`;
+  };
+  return html`<figure class="calls" style="--lanes: ${lanes.length}" tabindex="0"><figcaption>${title}</figcaption>
+    <div class="callers">${lanes.map((lane) => html`<b>${lane}</b>`)}</div><ul>${arrowsOf(calls.slice(0, CALLS_MAX)).map(line)}</ul>
+    ${calls.length > CALLS_MAX ? html`<p class="soft">and ${counted(calls.length - CALLS_MAX, "more call")}</p>` : nothing}</figure>`;
+}
+
+function findingOf(page, finding) {
+  const look = { error: "bad", warning: "warning", accepted: "soft" }[labelOf(finding)];
+  const lanes = [...new Set([...finding.calls, ...finding.control_calls].flatMap((call) => [call.caller, call.callee]))];
+  return html`<details class="evidence" ?open=${finding.fails_run}><summary><b class=${look}>${SIGNS[look]} ${labelOf(finding)}</b> ${prose(finding.summary)}</summary>
+    ${finding.evidence.map((sentence) => html`<p>${prose(sentence)}</p>`)}
+    <div class="compared">${sequenceOf(`Experiment ${finding.experiment}`, finding.calls, lanes)}${sequenceOf("Control experiment", finding.control_calls, lanes)}</div>
+    ${printedOf(finding.log_lines, finding.output)}
+    ${finding.remedy ? html`<p><b>Remedy:</b> ${prose(finding.remedy)}</p>` : nothing}
+    ${finding.again ? html`<p>Play it again: ${command(page, finding.again)}</p>` : nothing}
+    ${finding.is_accepted ? nothing : html`<p>To accept it: ${command(page, finding.accept)}</p>`}</details>`;
+}
+
+function printedOf(logged, output) {
+  return html`${logged.length ? html`<p>New in the logs, with the time since the fault began:</p><pre tabindex="0">${logged.map(logLine).join("\n")}</pre>` : nothing}
+    ${output ? folded("The end of the tests' output", () => html`<pre tabindex="0">${output}</pre>`) : nothing}`;
+}
+
+function callsOf(calls) {
+  if (!calls.length) return nothing;
+  const all = () => table(["Link", "Call", "Timeout and retries"], calls.map((call) => [`${call.caller} → ${call.callee}`, call.kind || "any call", call.measured]));
+  return html`<section class="box experiments" aria-label="Calls" tabindex="0"><h2>Calls</h2>${calls.length > KINDS_UNFOLDED ? folded(`${calls.length} kinds of call`, all) : all()}</section>`;
 }
 
 function graphOf({ graph, rows }) {
@@ -59,13 +117,12 @@ function tableOf(rows) {
 
 function evidenceOf(page, row, number) {
   if (!hasEvidence(row)) return nothing;
-  return html`<details class="evidence" id="row-${number}" ?open=${row.is_bad}><summary class=${lookOf(row)}>${nameOf(row)}: ${row.effect}</summary>
+  return html`<details class="evidence" id="row-${number}" ?open=${row.is_bad && !row.findings.length}><summary class=${lookOf(row)}>${nameOf(row)}: ${row.effect}</summary>
     ${row.reasons.map((reason) => html`<p>${prose(reason)}</p>`)}
     ${Object.entries(row.exits).map(([container, error]) => html`<p>${container} exited: ${error}</p>`)}
     ${row.silent_callers.map((caller) => html`<p>The tests pass, but ${caller} has not called ${row.service} again since the fault.</p>`)}
     ${row.failed_tests.length ? html`<p>Failed tests: <code>${row.failed_tests.join(", ")}</code></p>` : nothing}
-    ${row.new_lines.length ? html`<p>New in the logs, with the time since the fault began:</p><pre tabindex="0">${row.new_lines.map(logLine).join("\n")}</pre>` : nothing}
-    ${row.output ? folded("The end of the tests' output", () => html`<pre tabindex="0">${row.output}</pre>`) : nothing}
+    ${printedOf(row.new_lines, row.output)}
     ${row.again ? html`<p>Play it again: ${command(page, row.again)}</p>` : nothing}</details>`;
 }
 
@@ -81,6 +138,10 @@ export function showExperiments(tried, notice = "") {
     <main><p class="headline verdict ${look} ${sentence.length > 80 ? "long" : ""}" role="status" aria-label="Verdict"><span aria-hidden="true">${SIGNS[look]}</span> ${prose(sentence)}</p>
       ${sentence.includes(tried.stopped) ? nothing : html`<p class="cost">⚠ ${prose(tried.stopped)}</p>`}
       ${tried.output ? html`<pre class="box" tabindex="0">${tried.output}</pre>` : nothing}
+      ${tried.logs ? html`<pre class="box" tabindex="0">${tried.logs}</pre>` : nothing}
+      ${tried.found.length ? html`<section class="box" aria-label="Findings"><h2>Findings</h2>${tried.found.map((finding) => findingOf(page, finding))}</section>` : nothing}
+      ${callsOf(tried.calls)}
+      ${tried.not_tested.length ? html`<section class="box" aria-label="Not tested"><h2>Not tested</h2>${tried.not_tested.map((gap) => html`<p>${gap.what}, because ${prose(gap.because)}</p>`)}</section>` : nothing}
       ${graphOf(tried)} ${rows.length ? tableOf(rows) : nothing}
       ${rows.some(hasEvidence) ? html`<section class="box" aria-label="Evidence"><h2>Evidence</h2>${rows.map((row, number) => evidenceOf(page, row, number))}</section>` : nothing}
       <section class="box" aria-label="About this run"><h2>About this run</h2>${tried.notes.map((note) => html`<p>${prose(note)}</p>`)}

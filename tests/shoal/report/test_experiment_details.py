@@ -2,7 +2,7 @@
 
 import pytest
 
-from shoal.report.experiment_table import experiment_detail_lines
+from shoal.report.experiment_details import experiment_detail_lines
 from shoal.scenario.results.experiments import ExperimentResultRow
 
 NOISE = "ok 2 - another test\n" * 30
