@@ -68,7 +68,7 @@ async def _private_volumes(
                 testbed, placed.node, "GET", f"/containers/json?all=1&filters={query}"
             )
             labels = volume["Labels"] or {}
-            is_ours = labels.get(PROJECT_LABEL) == inspected["Config"]["Labels"].get(_PROJECT)
+            is_ours = labels.get(PROJECT_LABEL) == inspected["Config"]["Labels"].get(PROJECT_LABEL)
             is_anonymous = "com.docker.volume.anonymous" in labels and mount["Name"] not in _mount_sources(
                 inspected
             )
