@@ -223,6 +223,7 @@ class Agent:
     def _build_networks(self) -> None:
         config, clock, rng = self.config, self.clock, self.rng
         self.events = EngineEventBus(clock, self.telemetry)
+        self.events.taps.append(self.container_faults.calls.on_engine_event)
         self.zones = DnsZoneRegistry()
         ipams, compensations = self.ipams, self.compensations
         self.network_lifecycle = NetworkLifecycle(

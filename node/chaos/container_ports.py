@@ -7,11 +7,13 @@ programs. A container's name server, 127.0.0.11, is not behind a port, and still
 A fault between two containers must identify both sender and receiver. The sending port knows the receiver
 only if the frame is addressed to the container itself, not to a service, a host or a multicast group. The
 receiving port always knows the sender (senders.py, transit.py), so it applies the remaining faults.
+
+Faults of single calls (calls/) act between these faults and the container.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import partial
 from itertools import product
@@ -20,17 +22,23 @@ from msgspec.structs import replace
 
 from ..datapath.intercepted import drop_frame, resume_forwarding_frame
 from ..datapath.segment import Port
-from ..datapath.switchboard import ETHERNET_BYTES, Switchboard
+from ..datapath.switchboard import Switchboard
 from ..interfaces import Clock, Timer
 from ..model.container import ContainerRecord
-from ..wire import arp, discovery, ethernet, ip, ipv4
 from ..wire.super_frame import segment_count
+from .call_kinds import CallFault
+from .calls.tracker import CallTracker
 from .connections import PacketConntrackState
 from .delay_line import DelayedCallbackQueue
 from .faults import Direction, Fault, IpProtocol, Scope, TrafficAttributes
+from .frame_attributes import (
+    FrameEndFinder,
+    frame_traffic_attributes,
+    is_container_address_announcement,
+    read_addresses_and_ports,
+)
 from .impairments import DELIVER, CombinedFaultEffect
-from .kinds import ClockSkew, LostReply, Mode, Plane
-from .lost_replies import ReplyDropper
+from .kinds import ClockSkew, Mode, Plane
 from .places import NO_PLACE, ContainerLocation, ContainerLocator, container_selector_names, namespace_owner
 from .refusals import build_reset_for_receiver, is_reset_or_icmp_error, refusal
 from .runs import TreatedParts
@@ -41,11 +49,6 @@ from .underlay import HELD_MAX
 
 REAL_RUNTIME = "crun"
 """The runtime of containers with real programs."""
-_PROTOCOLS = {
-    ipv4.PROTOCOL_TCP: IpProtocol.TCP,
-    ipv4.PROTOCOL_UDP: IpProtocol.UDP,
-    ipv4.PROTOCOL_ICMP: IpProtocol.ICMP,
-}
 
 
 @dataclass(eq=False, repr=False)
@@ -68,13 +71,17 @@ class ContainerFaultInterceptor:
         """Called when ports_subject_to_faults() has changed although the faults have not."""
         self._senders = self._transit.senders
         self._line = DelayedCallbackQueue(self._clock)
-        self._lost_replies, self._loses_replies = ReplyDropper(), False
+        self._ends = FrameEndFinder(self._places, self._transit)
+        self.calls = CallTracker(
+            self._clock, self._places, self._senders, self._inject_frame, self._on_following_changed
+        )
+        self._follows_calls = self._has_packet_faults = False
         self._end: Timer | None = None
         self._faulted_ports: frozenset[str] = frozenset()
         self._table.listeners.append(self._update_intercept_hook)
 
     def _update_intercept_hook(self) -> None:
-        """Make the switchboard pass frames to this object only while a container fault is active.
+        """Make the switchboard pass frames to this object only for container faults, or to follow calls.
 
         This runs whenever a fault is injected, is healed or expires.
         """
@@ -83,26 +90,38 @@ class ContainerFaultInterceptor:
         faults = self._active_faults()
         end = min((fault.end for fault in faults), default=None)
         self._end = None if end is None else self._clock.call_at(end, self._update_intercept_hook)
-        self._board.intercept = self._intercept_frame if faults else None
-        self._loses_replies = any(isinstance(fault.kind, LostReply) for fault in faults)
-        self._senders.are_followed = any(fault.scope.selects_containers_and_peers for fault in faults)
+        self._has_packet_faults = not all(isinstance(fault.kind, CallFault) for fault in faults)
+        of_calls = [self._table.applier_of(fault) for fault in faults if isinstance(fault.kind, CallFault)]
+        self.calls.set_faults(of_calls)
+        self._follows_calls = bool(of_calls or self.calls.readers.attached or self.calls.relayed)
+        self._board.intercept = self._intercept_frame if faults or self._follows_calls else None
+        self._senders.are_followed = self._follows_calls or any(
+            fault.scope.selects_containers_and_peers for fault in faults
+        )
         if not self._senders.are_followed:
             self._senders.current = None
             self._transit.forget_all_flows()
+
+    def _on_following_changed(self) -> None:
+        self._update_intercept_hook()
+        for listener in self.listeners:
+            listener()
 
     def _active_faults(self) -> list[Fault]:
         in_force = (seen.fault for seen in self._table.list_active_faults(self._clock.now()))
         return [fault for fault in in_force if Plane.CONTAINERS in fault.scope.planes]
 
     def ports_subject_to_faults(self) -> frozenset[str]:
-        """Return the ports that must stay off the fast path, because a fault may apply to their frames."""
+        """Return the ports that must stay off the fast path, for faults or because calls are followed."""
         named = [set(fault.scope.containers) for fault in self._active_faults()]
+        if self.calls.readers.attached:
+            named.append(set())
         ports = self._places.container_names_by_port() if named else {}
         self._faulted_ports = frozenset(
             port
             for port, names in ports.items()
             if any(not selected or selected.intersection(names) for selected in named)
-        )
+        ) | {port.name for port, _, _ in self.calls.relayed}
         return self._faulted_ports
 
     def on_containers_changed(self) -> None:
@@ -120,20 +139,46 @@ class ContainerFaultInterceptor:
         Return True if this method takes care of delivering or dropping the frame, and False if the
         switchboard should forward it as usual.
         """
-        place = self._places.find_by_port(port.name)
-        if place is None:
-            place = (
-                self._restore_sender_after_nat(port, frame)
-                if is_outgoing
-                else self._record_sender_before_nat(port, frame)
-            )
-        if not place.names or _is_container_address_announcement(frame, place, self._places):
+        place = self._ends.containers_at_port(port, frame, is_outgoing=is_outgoing)
+        if not place.names:
             return False
-        if self._loses_replies and self._apply_lost_reply_faults(place, port, frame, is_outgoing=is_outgoing):
+        if is_outgoing and self._show_to_calls(place, port, frame, is_outgoing=True):
             return True
+        if self._apply_packet_faults(place, port, frame, is_outgoing=is_outgoing):
+            return True
+        return not is_outgoing and self._show_to_calls(place, port, frame, is_outgoing=False)
+
+    def _show_to_calls(
+        self, place: ContainerLocation, port: Port, frame: bytes, *, is_outgoing: bool
+    ) -> bool:
+        """Let the tracker of calls read a frame, and return whether a fault of calls has dropped it."""
+        is_taken = self._follows_calls and self.calls.observe(place, port, frame, is_outgoing=is_outgoing)
+        if is_taken:
+            drop_frame(self._board, port, frame, self._now(), is_outgoing=is_outgoing)
+        return is_taken
+
+    def _inject_frame(self, port: Port, frame: bytes, is_outgoing: bool, is_reset: bool) -> None:
+        """Forward a frame that a fault of calls has made. Data that leaves is subject to the other faults."""
+        self._board.counters.copies += 1
+        before, self._senders.current = self._senders.current, REFUSAL
+        place = self._places.find_by_port(port.name) if is_outgoing and not is_reset else None
+        if place is None or not self._apply_packet_faults(place, port, frame, is_outgoing=True):
+            resume_forwarding_frame(self._board, port, frame, self._now(), is_outgoing=is_outgoing)
+        self._senders.current = before
+
+    def _apply_packet_faults(
+        self, place: ContainerLocation, port: Port, frame: bytes, *, is_outgoing: bool
+    ) -> bool:
+        """Apply the faults of packets, and return whether they take care of the frame."""
+        if not self._has_packet_faults:
+            if is_outgoing:
+                self._ends.name_sender_if_hidden(place, port, frame)
+            return False
+        if is_container_address_announcement(frame, place, self._places):
+            return False
         tracked = self._tracking_state(frame)
         if is_outgoing:
-            sent = self._senders.current = self._outgoing_frame_attributes(place, port, frame)
+            sent = self._senders.current = self._ends.outgoing_frame_attributes(place, port, frame)
             if tracked is not None:
                 sent = replace(sent, tracked=tracked)
             treated = self._table.apply_to_frame(frame, sent, self._clock.now())
@@ -158,42 +203,14 @@ class ContainerFaultInterceptor:
             return connections.tracking_state_of_frame(frame, self._clock.now())
         return None
 
-    def _apply_lost_reply_faults(
-        self, place: ContainerLocation, port: Port, frame: bytes, *, is_outgoing: bool
-    ) -> bool:
-        """Drop the frame if it is a reply that a LostReply fault targets; return whether it was dropped.
-
-        Both ends of the TCP connection receive a reset instead.
-        """
-        source, destination = read_addresses_and_ports(frame)[:2]
-        callee = self._places.find_by_address(destination if is_outgoing else source, place)
-        faults = self._table.faults_matching_traffic(
-            _frame_traffic_attributes(Direction.OUTGOING, place, callee, port, frame), self._clock.now()
-        )
-        resets = self._lost_replies.tcp_resets_if_reply_dropped(faults, frame, is_outgoing=is_outgoing)
-        if resets is None:
-            return False
-        drop_frame(self._board, port, frame, self._now(), is_outgoing=False)
-        self._board.counters.copies += len(resets)
-        self._forward_frame_and_duplicates(port, resets[0], REFUSAL, 1, False)
-        self._forward_frame_and_duplicates(port, resets[1], REFUSAL, 1, True)
-        return True
-
-    def _outgoing_frame_attributes(
-        self, place: ContainerLocation, port: Port, frame: bytes
-    ) -> TrafficAttributes:
-        """Return the attributes that faults match on, for a frame that the container ``place`` sends."""
-        other = self._places.find_by_address(read_addresses_and_ports(frame)[1], place)
-        return _frame_traffic_attributes(Direction.OUTGOING, place, other, port, frame)
-
     def _apply_incoming_faults(
         self, place: ContainerLocation, port: Port, frame: bytes, tracked: PacketConntrackState | None
     ) -> TreatedParts:
         source = read_addresses_and_ports(frame)[0]
         arrival = replace(
-            _frame_traffic_attributes(Direction.INCOMING, place, NO_PLACE, port, frame), tracked=tracked
+            frame_traffic_attributes(Direction.INCOMING, place, NO_PLACE, port, frame), tracked=tracked
         )
-        applied_by, senders = self._identify_frame_senders(
+        applied_by, senders = self._ends.identify_frame_senders(
             self._places.find_by_address(source, place), place, port, frame
         )
         views = []
@@ -218,67 +235,6 @@ class ContainerFaultInterceptor:
             return next((view for view in views if scope.applies_to(view)), None)
 
         return self._table.apply_to_frame(frame, traffic_matching_fault_scope, self._clock.now())
-
-    def _identify_frame_senders(
-        self, addressed: ContainerLocation, receiver: ContainerLocation, port: Port, frame: bytes
-    ) -> tuple[Sequence[TrafficAttributes], Sequence[TrafficAttributes]]:
-        """Identify the containers that sent an arriving frame, so that faults can match on them.
-
-        Return two lists: the senders whose faults were already applied at the sending port, and all senders.
-
-        ``addressed`` is the container that owns the frame's source address. It counts as a second sender if
-        another container routed the frame, or if the switchboard answered ARP on its behalf.
-        """
-        current = self._senders.current
-        if not self._senders.are_followed or (current is not None and not current.names):
-            return (), ()
-        senders = [] if current is None else [current]
-        if addressed.names and (current is None or addressed.names[0] not in current.names):
-            senders.append(self._outgoing_frame_attributes(addressed, port, frame))
-        others = [
-            sender for sender in senders if (sender.node, sender.names) != (receiver.node, receiver.names)
-        ]
-        # Without a sender, the frame is from a node that has no such fault: it may have restarted.
-        return (() if current is None else others), others
-
-    def _record_sender_before_nat(self, port: Port, frame: bytes) -> ContainerLocation:
-        """Remember which container sent a frame, before the emulated host or a balancer applies NAT to it.
-
-        The return value identifies the frame's receivers if they are containers with ``--network host``, so
-        that their faults can be applied too. For any other frame it is the placeholder NO_PLACE.
-        """
-        transit, router = self._transit, self._transit.router_owning_port(port.name)
-        if router is None or (piece := transit.flow_of_frame(frame)) is None:
-            return NO_PLACE
-        transit.record_sender(router, piece)
-        place = self._places.find_host_network_containers() if router is transit.host else NO_PLACE
-        return place if place.names and transit.is_for_host_program(piece.flow) else NO_PLACE
-
-    def _restore_sender_after_nat(self, port: Port, frame: bytes) -> ContainerLocation:
-        """Look up and record which container originally sent a frame whose addresses NAT has rewritten.
-
-        This is called as the frame leaves the emulated host or a balancer. The return value identifies the
-        senders if they are containers with ``--network host``, so that their faults can be applied too. For
-        any other frame it is the placeholder NO_PLACE.
-        """
-        transit, router = self._transit, self._transit.router_owning_port(port.name)
-        self._senders.current = None
-        if router is None or (piece := transit.flow_of_frame(frame)) is None:
-            return NO_PLACE
-        incoming_flow = transit.original_flow(router, piece.flow)
-        if incoming_flow is None:
-            return NO_PLACE
-        if router is transit.host and transit.is_from_host(incoming_flow):
-            return self._places.find_host_network_containers()
-        self._senders.current = transit.sender_of(router, incoming_flow, is_error=piece.is_error)
-        if self._senders.current is None and incoming_flow != piece.flow and not piece.is_error:
-            # It came from a node without the fault, or a proxy has had it since before the fault began.
-            first = self._places.find_by_address(incoming_flow.source[0], NO_PLACE)
-            if first.names:
-                self._senders.current = replace(
-                    self._outgoing_frame_attributes(first, port, frame), peer="", to=()
-                )
-        return NO_PLACE
 
     # -- applying the treatment ---------------------------------------------------------------------
 
@@ -323,80 +279,12 @@ class ContainerFaultInterceptor:
         before = self._senders.current  # a flooded frame may still be on its way to further ports
         for _ in range(copies):
             self._senders.current = sender
+            if self._follows_calls and not is_outgoing:
+                place = self._places.find_by_port(port.name) or NO_PLACE
+                if self._show_to_calls(place, port, frame, is_outgoing=False):
+                    continue
             resume_forwarding_frame(self._board, port, frame, self._now(), is_outgoing=is_outgoing)
         self._senders.current = before
-
-
-def _is_container_address_announcement(
-    frame: bytes, seen_from: ContainerLocation, places: ContainerLocator
-) -> bool:
-    """Whether a frame is a gratuitous ARP, or its IPv6 equivalent, for an address that Docker has assigned.
-
-    Faults spare such frames, because they announce the new MAC address of a restarted container. A neighbour
-    that missed the frame would use the old MAC address for most of a minute after the fault, which would look
-    like a bug in the system under test.
-    """
-    if frame[12:14] == ethernet.ARP:
-        is_announcement = arp.is_gratuitous_arp(frame[ETHERNET_BYTES:])
-    else:
-        is_announcement = discovery.is_unsolicited_discovery_frame(frame)
-    return is_announcement and bool(
-        places.find_by_address(read_addresses_and_ports(frame)[0], seen_from).names
-    )
-
-
-def _frame_traffic_attributes(
-    direction: Direction, place: ContainerLocation, other: ContainerLocation, port: Port, frame: bytes
-) -> TrafficAttributes:
-    _, _, protocol, ports = read_addresses_and_ports(frame)
-    vtep = port.segment.vtep if port.segment is not None else None
-    return TrafficAttributes(
-        Plane.CONTAINERS,
-        direction,
-        other.node,
-        len(frame) - ETHERNET_BYTES,
-        place.network,
-        vtep.vni if vtep is not None else 0,
-        node=place.node,
-        names=place.names,
-        to=other.names,
-        protocol=protocol,
-        ports=ports,
-    )
-
-
-def read_addresses_and_ports(frame: bytes) -> tuple[bytes, bytes, IpProtocol | None, tuple[int, ...]]:
-    """Return the source and destination IP address of a frame, its protocol, and its TCP or UDP ports.
-
-    Fragments after the first have no ports. A fault that filters by port still works for them, because
-    dropping the first fragment loses the whole packet.
-    """
-    if frame[12:14] == ethernet.ARP:
-        return frame[28:32], frame[38:42], None, ()
-    if frame[12:14] == ethernet.IPV6:
-        return _read_ipv6_addresses_and_ports(frame)
-    if frame[12:14] != ethernet.IPV4 or len(frame) < ETHERNET_BYTES + ipv4.HEADER_BYTES:
-        return b"", b"", None, ()
-    protocol = _PROTOCOLS.get(frame[23])
-    is_first = not (frame[20] & 0x1F or frame[21])
-    ports: tuple[int, ...] = ()
-    if protocol in (IpProtocol.TCP, IpProtocol.UDP) and is_first:
-        start = ETHERNET_BYTES + 4 * (frame[14] & 0x0F)
-        ports = tuple(int.from_bytes(frame[at : at + 2], "big") for at in (start, start + 2))
-    return frame[26:30], frame[30:34], protocol, ports
-
-
-def _read_ipv6_addresses_and_ports(frame: bytes) -> tuple[bytes, bytes, IpProtocol | None, tuple[int, ...]]:
-    """Return the source and destination address of an IPv6 frame, its protocol, and its ports.
-
-    Neighbour discovery is treated like ARP rather than ICMP: the addresses returned are those of the
-    message's sender and target, and the protocol is None.
-    """
-    if discovery.is_ipv6_discovery_frame(frame):
-        return *discovery.sender_and_target(frame), None, ()
-    if (head := ip.peek_ip_header_in_frame(frame)) is None:
-        return b"", b"", None, ()
-    return head.source, head.destination, _PROTOCOLS.get(head.protocol), head.ports or ()
 
 
 def describe_unaffected_containers(

@@ -106,6 +106,8 @@ class FaultApplier:
         """Whether the fault can treat the segments of one super-frame differently."""
         self.hits = self.own_hits = 0
         self.matched = self.own_matched = 0
+        self.unread = ""
+        """Why a fault of calls could not read or hit some calls in its scope."""
         self._links: dict[LinkKey, float] = {}
         """Per-link state: when the last packet is due, or whether a loss burst is in progress."""
 

@@ -35,7 +35,7 @@ class FrameSenderTracker:
 
     def __init__(self) -> None:
         self.are_followed = False
-        """Whether a fault between containers is in force."""
+        """Whether a fault between containers is in force, or calls are followed."""
         self.current: TrafficAttributes | None = None
         """The attributes that faults matched on at the sending port; None if no container sent it."""
 

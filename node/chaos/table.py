@@ -38,6 +38,8 @@ class ActiveFault:
     fault: Fault
     remaining_s: float
     hits: int
+    unread: str = ""
+    """As in FaultCount."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +57,8 @@ class FaultCount:
     own_hits: int = 0
     own_matched: int = 0
     """The hits and matches that concern the node itself: its calls, store operations, events and clock."""
+    unread: str = ""
+    """Why a fault of calls could not read or hit some calls in its scope."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +74,9 @@ class ClockRateAndOffset:
 
 def _fault_hit_counts(active: FaultApplier, *, is_over: bool) -> FaultCount:
     own = active.own_hits, active.own_matched
-    return FaultCount(active.fault.id, active.hits, active.matched, is_over, active.number, *own)
+    return FaultCount(
+        active.fault.id, active.hits, active.matched, is_over, active.number, *own, active.unread
+    )
 
 
 def _planes_and_directions(scope: Scope) -> list[tuple[Plane, Direction]]:
@@ -163,8 +169,13 @@ class FaultTable:
         """Return the faults in force, in the order in which they were injected."""
         self._remove_expired_faults(now)
         return tuple(
-            ActiveFault(active.fault, active.fault.end - now, active.hits) for active in self._active.values()
+            ActiveFault(active.fault, active.fault.end - now, active.hits, active.unread)
+            for active in self._active.values()
         )
+
+    def applier_of(self, fault: Fault) -> FaultApplier:
+        """Return the object that counts the hits of a fault in force."""
+        return self._active[fault.id]
 
     def fault_counts(self, now: float) -> tuple[FaultCount, ...]:
         """Return the counters of the active faults and of recently ended faults, oldest first."""

@@ -98,7 +98,7 @@ class FaultyUnderlay:
 
         Return False if the underlay refuses it or a fault rejects it. A silent drop by a fault returns True.
         """
-        if self._table.is_empty:
+        if self._table.is_empty and self.senders.current is None:
             self._track_sent_datagram(datagram)
             return self._inner.send(channel, destination, flow_hash, datagram)
         flow = channel, destination, flow_hash
@@ -190,7 +190,7 @@ class FaultyUnderlay:
             trailer = b""
             if datagram[7:8] == MARK:
                 datagram, trailer = split_sender_trailer(datagram)
-            if self._table.is_empty:
+            if self._table.is_empty and not self.senders.are_followed:
                 self._track_arrived_datagram(datagram)
                 receive(channel, source, datagram)
                 return

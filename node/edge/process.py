@@ -14,7 +14,7 @@ import random
 import signal
 import sys
 from collections.abc import Callable
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, closing
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -54,6 +54,7 @@ from .sockets.host_ports import MachinePortPublisher
 from .sockets.internet import RealInternetConnector
 from .sockets.underlay import UdpUnderlay
 from .swarm_stores import SwarmEtcdManager
+from .telemetry.call_reports import CallReportSender
 from .telemetry.event_log import TelemetryEventLogger
 from .telemetry.exporters import TelemetryExporter
 from .telemetry.log_output import LogLineWriter
@@ -196,6 +197,7 @@ async def _start_node_components(
     agent.faults.frame_sent_at = CURRENT_FRAME.sent_at
     underlay.refused_late = lambda: agent.counters.count_segment_drops(DropReason.UNDERLAY_FULL)
     parts.push_async_callback(telemetry.close)
+    reports = parts.enter_context(closing(CallReportSender(config.directory, agent.container_faults.calls)))
     parts.push_async_callback(agent.stop)
     runtime.host_files = EmulatedHostFileProvider(
         config.name, lambda: agent.backend.system.node_info().id, agent.api_for
@@ -211,7 +213,7 @@ async def _start_node_components(
     calls = RpcServer(
         config.listens_at,
         config.control_port,
-        _grpc_services(agent, control, clock, telemetry, underlay, journals),
+        _grpc_services(agent, control, telemetry, underlay, journals, reports),
         AuthorizationInterceptor(credentials, agent.telemetry) if credentials is not None else None,
     )
     await calls.start()
@@ -275,17 +277,21 @@ async def _wait_for_members(agent: Agent, names: tuple[str, ...]) -> None:
 def _grpc_services(
     agent: Agent,
     control: GrpcControlTransport,
-    clock: SystemClock,
     telemetry: TelemetryExporter,
     underlay: UdpUnderlay,
     journals: ContainerOutputJournalWriter,
+    reports: CallReportSender,
 ) -> Services:
-    read_state = agent.checker_state.read_state_and_store_records
+    clock, read_state = agent.deps.clock, agent.checker_state.read_state_and_store_records
     overrun, captures = lambda: underlay.kernel_drop_count, agent.captures
     return {
         add_NodeServiceServicer_to_server: NodeService(control),
         add_ChaosServiceServicer_to_server: ChaosService(
-            agent.faults, clock, telemetry, agent.container_records.all_newest_first
+            agent.faults,
+            clock,
+            telemetry,
+            agent.container_records.all_newest_first,
+            reports.connect_to_new_followers,
         ),
         add_InspectionServiceServicer_to_server: InspectionService(
             agent.status, read_state, agent.faults, clock, overrun, captures, agent.overview.read

@@ -74,11 +74,12 @@ class Segment(msgspec.Struct, frozen=True, gc=False):
         if not with_checksum:
             return header + self.payload
         length = header_bytes + len(self.payload)
-        total = checksum(b"".join((_pseudo_header(source, destination, length), header, self.payload)))
+        total = checksum(b"".join((pseudo_header(source, destination, length), header, self.payload)))
         return b"".join((header[:16], total.to_bytes(2, "big"), header[18:], self.payload))
 
 
-def _pseudo_header(source: bytes, destination: bytes, length: int) -> bytes:
+def pseudo_header(source: bytes, destination: bytes, length: int) -> bytes:
+    """Return the fields of the IP header that a segment's checksum covers."""
     return source + destination + bytes((0, PROTOCOL_TCP)) + length.to_bytes(2, "big")
 
 
@@ -93,11 +94,11 @@ def parse(data: bytes, source: bytes, destination: bytes, *, with_checksum: bool
     header_bytes = fields[4] >> 12 << 2
     if not HEADER_BYTES <= header_bytes <= len(data):
         raise MalformedPacket(f"a TCP segment of {len(data)} bytes says that its header has {header_bytes}")
-    if with_checksum and checksum(_pseudo_header(source, destination, len(data)) + data) != 0:
+    if with_checksum and checksum(pseudo_header(source, destination, len(data)) + data) != 0:
         raise MalformedPacket("a TCP segment's checksum is wrong")
     mss = scale = None
     if header_bytes > HEADER_BYTES:
-        mss, scale = _parse_options(data[HEADER_BYTES:header_bytes])
+        mss, scale = parse_options(data[HEADER_BYTES:header_bytes])
     return Segment(
         fields[0],
         fields[1],
@@ -111,7 +112,7 @@ def parse(data: bytes, source: bytes, destination: bytes, *, with_checksum: bool
     )
 
 
-def _parse_options(data: bytes) -> tuple[int | None, int | None]:
+def parse_options(data: bytes) -> tuple[int | None, int | None]:
     """Parse TCP options into (maximum segment size, window scale). A missing option is None."""
     mss = scale = None
     offset = 0

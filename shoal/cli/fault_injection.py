@@ -80,7 +80,9 @@ def generate_fault_command(row: type[FaultStep], spec: ChaosCommand) -> click.Co
         if default and (plain is Seconds or parser is BYTES):  # with its unit, as users write it
             default = span(default) if plain is Seconds else f"{default >> 10}k"
         option = functools.partial(click.option, type=parser, default=default, help=param.help)
-        run = option(f"--{name}", field.name, show_default=isinstance(default, str))(run)
+        run = option(
+            f"--{name}", field.name, is_flag=plain is bool or None, show_default=isinstance(default, str)
+        )(run)
     about, _, examples = inspect.cleandoc(spec.help).rpartition("\n\n")
     return click.command(spec.name.split()[-1], help=f"{about}\n\n\b\n{examples}")(run)
 

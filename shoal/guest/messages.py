@@ -52,6 +52,7 @@ class Deploy(Message, frozen=True):
     etcd_members: int
     observes_packets: bool
     times_output: bool
+    follows_calls: bool = False
 
 
 class Play(Message, frozen=True):

@@ -18,7 +18,7 @@ from msgspec import structs
 
 from shoal.cluster.layout import FROM_ENVIRONMENT
 from shoal.cluster.testbed.compose_files import is_project_named_after_folder
-from shoal.cluster.testbed.play import required_etcd_member_count
+from shoal.cluster.testbed.temporary import required_etcd_member_count
 from shoal.guest.archives import images, system
 from shoal.guest.archives.built_in import pack_built_in_images
 from shoal.guest.archives.cpio import CachedArchive, proc_fd_path_of
@@ -37,6 +37,7 @@ from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.files.load import map_folder_paths
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.play.deployment import deployment_only_scenario
+from shoal.scenario.schema.injections import has_call_faults
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import measures_throughput
 from shoal.scenario.worlds.testbed import Unsupported
@@ -201,6 +202,7 @@ class PreparedGuestFiles:
             etcd_members=required_etcd_member_count(scenario),
             observes_packets=not measures_throughput(scenario),
             times_output=bool(scenario.judge),
+            follows_calls=has_call_faults(scenario),
         )
 
     def _scenario_text(self, scenario: Scenario) -> str:

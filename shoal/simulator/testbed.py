@@ -78,7 +78,7 @@ class SimulatedTestbed(WorldListener):
         self._state = SimulationSnapshotter(world)
         self._start = 0.0
         self._observer: TestbedObserver | None = None
-        self._closely = False
+        self._closely = self._follows_calls = False
         self._is_planned = False
         """Whether a snapshot is already scheduled on the loop."""
         self._earlier: deque[tuple[float, NodeRequestRecord]] = deque(maxlen=EARLIER_MAX)
@@ -210,6 +210,12 @@ class SimulatedTestbed(WorldListener):
             + self._world.stub_gaps.pop_missing_features_as_verdict()
         )
 
+    async def follow_calls(self) -> None:
+        self._follows_calls = True
+        for host in self._world.hosts.values():
+            if host.agent is not None:
+                host.agent.container_faults.calls.readers.attach(lambda _: None)
+
     def register_observer(self, observer: TestbedObserver, *, closely: bool) -> None:
         self._observer = observer
         self._closely = closely
@@ -227,6 +233,8 @@ class SimulatedTestbed(WorldListener):
         report = partial(self._transcript.record_event, node)
         subscribe_to_container_output(agent.instances, agent.container_records, agent.events, now, report)
         ContactTap(agent, now, partial(self._transcript.contacts.record_event, node)).start()
+        if self._follows_calls:
+            agent.container_faults.calls.readers.attach(lambda _: None)
         self._attach_observer(node, agent)
 
     def on_program_aborted(self, container: str, reason: str) -> None:

@@ -11,7 +11,7 @@ from scapy.layers.inet6 import IPv6
 from scapy.layers.l2 import Ether
 from scapy.packet import Raw
 
-from shoal.node.chaos.container_ports import read_addresses_and_ports
+from shoal.node.chaos.frame_attributes import read_addresses_and_ports
 from shoal.node.chaos.refusals import refusal
 from shoal.node.datapath.counters import Counters
 from shoal.node.datapath.drops import DropReason

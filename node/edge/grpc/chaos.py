@@ -13,6 +13,7 @@ from ...chaos.container_ports import describe_unaffected_containers
 from ...chaos.faults import Fault, FaultInjectionRequest, is_hidden
 from ...chaos.kinds import Plane, needs_connection_tracking
 from ...chaos.table import ActiveFault, FaultCount
+from ...errors import Failed, TimedOut, Unavailable
 from ...interfaces import Clock, Telemetry, Timer
 from ...model.container import ContainerRecord
 from ...rpc.v1 import chaos_pb2
@@ -57,6 +58,7 @@ class ChaosService:
     _clock: Clock
     _telemetry: Telemetry
     _containers: Callable[[], Iterable[ContainerRecord]]
+    _connect_to_followers: Callable[[], None] | None = None
     _ends: dict[str, Timer] = field(init=False, default_factory=dict)
     """Timers by fault id: each emits an event when its fault ends by itself."""
 
@@ -93,9 +95,9 @@ class ChaosService:
         )
         return not needs_kernel or await self._wait_for_fast_path()
 
-    async def _wait_for_fast_path(self) -> bool:
+    async def _wait_for_fast_path(self, seconds: float = IN_FORCE_S) -> bool:
         """Wait until the fast path has applied the latest fault changes; return False on timeout."""
-        deadline = timeouts.Deadline(IN_FORCE_S)
+        deadline = timeouts.Deadline(seconds)
         while self._table.is_bypassed:
             if deadline.is_over():
                 return False
@@ -123,6 +125,18 @@ class ChaosService:
             self._telemetry.emit("fault.healed", fault=fault_id)
         # Also if nothing was healed: the kernel may still apply a loss that has expired or was healed before.
         return chaos_pb2.HealResponse(fault_ids=healed, is_pending=not await self._wait_for_fast_path())
+
+    async def FollowCalls(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
+        async with convert_errors_to_grpc_status(context):
+            if self._connect_to_followers is None:
+                raise Unavailable("a simulated node reports no calls: use a live cluster")
+            try:
+                self._connect_to_followers()
+            except OSError as error:
+                raise Failed(f"the node cannot connect to the follower of calls: {error}") from None
+            if not await self._wait_for_fast_path(timeouts.HANG_S):
+                raise TimedOut(f"the kernel still forwards packets past the node: {timeouts.REMEDY}")
+        return chaos_pb2.FollowCallsResponse()
 
     def _visible_faults(self) -> list[ActiveFault]:
         return [

@@ -151,6 +151,10 @@ class NodeClient:
             request = chaos_pb2.HealRequest()
         raise TimedOut("the kernel may still drop packets, because the fast path does not answer: heal again")
 
+    async def follow_calls(self) -> None:
+        """Make the node report calls to the new followers in its directory (telemetry/call_reports.py)."""
+        await self._call_rpc(self._chaos.FollowCalls, chaos_pb2.FollowCallsRequest())
+
     # -- log --------------------------------------------------------------------------------------
 
     async def set_log_level(self, level: str) -> str:

@@ -150,6 +150,7 @@ def active_fault_to_protobuf(seen: ActiveFault) -> Any:
         remaining_s=seen.remaining_s,
         scope=_fault_scope_to_protobuf(seen.fault.scope),
         hits=seen.hits,
+        unread=seen.unread,
         **_fault_kind_to_protobuf_field(seen.fault.kind),
     )
 
@@ -161,7 +162,7 @@ def parse_active_fault(message: Any) -> ActiveFault:
     """
     kind = _parse_fault_kind(message)
     fault = Fault(message.fault_id, kind, _parse_fault_scope(message.scope, kind), 0.0, message.remaining_s)
-    return ActiveFault(fault, message.remaining_s, message.hits)
+    return ActiveFault(fault, message.remaining_s, message.hits, message.unread)
 
 
 def fault_count_to_protobuf(count: FaultCount) -> Any:
@@ -174,13 +175,16 @@ def fault_count_to_protobuf(count: FaultCount) -> Any:
         number=count.number,
         own_hits=count.own_hits,
         own_matched=count.own_matched,
+        unread=count.unread,
     )
 
 
 def parse_fault_count(message: Any) -> FaultCount:
     """Convert a FaultCount message to the counts of a fault."""
     own = message.own_hits, message.own_matched
-    return FaultCount(message.fault_id, message.hits, message.matched, message.is_over, message.number, *own)
+    return FaultCount(
+        message.fault_id, message.hits, message.matched, message.is_over, message.number, *own, message.unread
+    )
 
 
 def _fault_scope_to_protobuf(scope: Scope) -> Any:

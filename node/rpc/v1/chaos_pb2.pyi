@@ -368,3 +368,11 @@ class HealResponse(_message.Message):
     fault_ids: _containers.RepeatedScalarFieldContainer[str]
     is_pending: bool
     def __init__(self, fault_ids: _Optional[_Iterable[str]] = ..., is_pending: _Optional[bool] = ...) -> None: ...
+
+class FollowCallsRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class FollowCallsResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...

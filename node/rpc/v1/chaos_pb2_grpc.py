@@ -50,6 +50,11 @@ class ChaosServiceStub:
                 request_serializer=node_dot_rpc_dot_v1_dot_chaos__pb2.HealRequest.SerializeToString,
                 response_deserializer=node_dot_rpc_dot_v1_dot_chaos__pb2.HealResponse.FromString,
                 _registered_method=True)
+        self.FollowCalls = channel.unary_unary(
+                '/node.rpc.v1.ChaosService/FollowCalls',
+                request_serializer=node_dot_rpc_dot_v1_dot_chaos__pb2.FollowCallsRequest.SerializeToString,
+                response_deserializer=node_dot_rpc_dot_v1_dot_chaos__pb2.FollowCallsResponse.FromString,
+                _registered_method=True)
 
 
 class ChaosServiceServicer:
@@ -78,6 +83,14 @@ class ChaosServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def FollowCalls(self, request, context):
+        """FollowCalls makes the node report calls to each new socket in its folder call-followers. It returns
+        once no container uses the fast path.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_ChaosServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -95,6 +108,11 @@ def add_ChaosServiceServicer_to_server(servicer, server):
                     servicer.Heal,
                     request_deserializer=node_dot_rpc_dot_v1_dot_chaos__pb2.HealRequest.FromString,
                     response_serializer=node_dot_rpc_dot_v1_dot_chaos__pb2.HealResponse.SerializeToString,
+            ),
+            'FollowCalls': grpc.unary_unary_rpc_method_handler(
+                    servicer.FollowCalls,
+                    request_deserializer=node_dot_rpc_dot_v1_dot_chaos__pb2.FollowCallsRequest.FromString,
+                    response_serializer=node_dot_rpc_dot_v1_dot_chaos__pb2.FollowCallsResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -179,6 +197,33 @@ class ChaosService:
             '/node.rpc.v1.ChaosService/Heal',
             node_dot_rpc_dot_v1_dot_chaos__pb2.HealRequest.SerializeToString,
             node_dot_rpc_dot_v1_dot_chaos__pb2.HealResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def FollowCalls(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/node.rpc.v1.ChaosService/FollowCalls',
+            node_dot_rpc_dot_v1_dot_chaos__pb2.FollowCallsRequest.SerializeToString,
+            node_dot_rpc_dot_v1_dot_chaos__pb2.FollowCallsResponse.FromString,
             options,
             channel_credentials,
             insecure,

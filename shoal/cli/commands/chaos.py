@@ -146,6 +146,9 @@ def list_faults(name: str, as_json: bool) -> None:
         )
         for seen in faults
     ]
+    for node, seen in active_faults:
+        if seen.unread:
+            click.echo(f"Fault {seen.fault.id} on {node}: {seen.unread}.", err=True)
     if as_json:
         print_json(
             [

@@ -13,8 +13,6 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Protocol
 
-from shoal.cluster.record import ClusterError
-from shoal.machine import timeouts
 from shoal.node.datapath.drops import DropReason
 from shoal.node.datapath.hop import ObservationPoint, ObservedFrameHop
 from shoal.node.edge.grpc.client import NodeClient
@@ -45,7 +43,7 @@ class NodeClientProvider(Protocol):
 
 
 class ClusterPacketMonitor:
-    """Captures packets on every node of a live cluster, and passes them to an observer or a callback."""
+    """Captures packets on every node of a live cluster, and passes them to an observer."""
 
     def __init__(self, hosts: NodeClientProvider) -> None:
         self._hosts = hosts
@@ -54,20 +52,8 @@ class ClusterPacketMonitor:
     def start(self, observer: TestbedObserver) -> None:
         """Start capturing packets on all nodes, and report them to ``observer``."""
         for node in self._hosts.node_names():
-            self._start_capture(node, WANTED, self._frame_handler_for(node, observer))
-
-    async def capture_matching_frames(self, wanted: CaptureFilter, take: FrameHandler) -> None:
-        """Capture the frames that match ``wanted`` on all nodes, and pass them to the callback ``take``.
-
-        Return once every node has begun to capture. Raises ClusterError.
-        """
-        begun = [self._start_capture(node, wanted, take) for node in self._hosts.node_names()]
-        try:
-            async with timeouts.timeout(timeouts.HANG_S):
-                for has_begun in begun:
-                    await has_begun.wait()
-        except TimeoutError:
-            raise ClusterError(f"a node has not begun to capture packets: {timeouts.REMEDY}") from None
+            take = self._frame_handler_for(node, observer)
+            self._tasks.append(asyncio.ensure_future(self._capture_forever(node, take)))
 
     async def close(self) -> None:
         """Stop capturing packets on all nodes."""
@@ -90,21 +76,13 @@ class ClusterPacketMonitor:
 
         return report_frames_to_observer
 
-    def _start_capture(self, node: str, wanted: CaptureFilter, take: FrameHandler) -> asyncio.Event:
-        has_begun = asyncio.Event()
-        self._tasks.append(asyncio.ensure_future(self._capture_forever(node, wanted, take, has_begun)))
-        return has_begun
-
-    async def _capture_forever(
-        self, node: str, wanted: CaptureFilter, take: FrameHandler, has_begun: asyncio.Event
-    ) -> None:
+    async def _capture_forever(self, node: str, take: FrameHandler) -> None:
         while True:
             client = dict(self._hosts.reachable_node_clients()).get(node)
             if client is not None:
                 with contextlib.suppress(NodeUnreachable, NodeError):  # the node may come back
-                    async with client.capture_packets(wanted) as answers:
+                    async with client.capture_packets(WANTED) as answers:
                         async for caught, _ in answers:
-                            has_begun.set()
                             take(caught)
             await asyncio.sleep(RETRY_S)
 

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner
-from shoal.cluster.testbed.play import temporary_cluster
+from shoal.cluster.testbed.temporary import temporary_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.guest.inside.device import GuestToHostConnection
 from shoal.guest.inside.layers import ImageLoadFailed, add_images, install_image_layers
@@ -135,6 +135,8 @@ async def _deploy_and_play(
     async with testbed:
         prompt = asyncio.create_task(stop.serve_prompt(_nodes_by_container(deployed, project)))
         async with record_live_cluster(recording, deployed, name, testbed, captures=asked.observes_packets):
+            if asked.follows_calls:
+                await testbed.follow_calls()
             deployment = await _deploy(device, testbed, deployed, project)
             gc.freeze()  # a collection would touch every page, which each branch must map again
             scenario, seed = _receive_scenario_and_seed(device)

@@ -16,6 +16,7 @@ from shoal.scenario.automatic.programs import Program
 from shoal.scenario.faults.record import Fault
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model, swarm_steps
+from shoal.scenario.schema.call_fault_steps import DelayCallStep
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.fault_steps import (
     ClockSkewStep,
@@ -60,7 +61,9 @@ def disturbance_of_fault(facts: Facts, fault: Fault) -> Disturbance:
         case StoreMemberLostStep():
             return disturbance
         case FaultStep():
-            is_harmless = isinstance(step, DelayStep | SlowNodeStep | ReorderStep | DuplicateStep)
+            is_harmless = isinstance(
+                step, DelayStep | DelayCallStep | SlowNodeStep | ReorderStep | DuplicateStep
+            )
             disturbance = replace(disturbance, breaks_connections=not is_harmless)
             return _with_targets_of_network_fault(facts, step, disturbance)
         case model.LifecycleStep() | model.DiskStep():

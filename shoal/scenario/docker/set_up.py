@@ -12,6 +12,7 @@ from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.schema.containers import ScenarioContainer
+from shoal.scenario.schema.injections import has_call_faults
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.failure_facts import INVALID_NETWORK, FailureFacts
 from shoal.scenario.worlds.testbed import (
@@ -34,6 +35,8 @@ async def set_up(
     scenario: Scenario, testbed: Testbed, docker: DockerClient, project: StartProject | None = None
 ) -> None:
     """Create the networks, Compose project, containers and services. Raises StepFailed."""
+    if has_call_faults(scenario):
+        await testbed.follow_calls()
     await _create_networks(scenario, testbed, docker)
     if project:
         await project(docker)

@@ -19,6 +19,7 @@ from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import Fault, FaultHistory, FaultOnNode
 from shoal.scenario.results.fault_effects import FaultEffect, Unit
 from shoal.scenario.schema import model
+from shoal.scenario.schema.call_fault_steps import CallFaultStep
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.fault_steps import ClockSkewStep
 from shoal.scenario.schema.injections import CLOCK_ADVICE, node_groups_of, skews_only_host_clocks
@@ -46,6 +47,7 @@ _ADVICE = {
 }
 _NO_PACKET = "no packet of a container met it: add traffic, make it longer, or check its nodes and names"
 _NO_CALL = "no call or change of the store met it: make it longer, or change something meanwhile"
+_NO_MATCHING_CALL = "no call of this kind met it: add traffic, make it longer, or check its request and names"
 _NO_DISK_CALL = "no program met it: a slow disk delays fsync, a full or failing one refuses writes and fsync"
 
 
@@ -103,7 +105,9 @@ class FaultEffectCounter:
         A fault between specific containers is applied only by the nodes that run those containers. For any
         other fault, the result is True.
         """
-        if not (isinstance(step, FaultStep) and step.containers and step.to):
+        if not (
+            isinstance(step, FaultStep) and step.containers and (step.to or isinstance(step, CallFaultStep))
+        ):
             return True
         placed = (self._docker.containers.get(name) for name in (*step.containers, *step.to))
         return any(container is None or container.node == node for container in placed)
@@ -217,6 +221,11 @@ def _effect_from_node_counters(fault: Fault, step: FaultStep, subject: SystemUnd
         swarm_hits=0 if isinstance(step, ClockSkewStep) else swarm_hits,
         is_lower_bound=not all(share.is_exact for share in fault.shares),
     )
+    if isinstance(step, CallFaultStep):
+        unread = dict.fromkeys(one.count.unread for one in fault.shares if one.count and one.count.unread)
+        effect = replace(effect, unit="call", notes=(*effect.notes, *(() if effect.idle else unread)))
+        if effect.idle and unread:
+            effect = replace(effect, idle="; ".join(unread))
     warning = "; ".join(dict.fromkeys(fault.warnings))
     if not warning:
         return effect
@@ -261,6 +270,8 @@ def _advice_for_ineffective_fault(fault: Fault, step: FaultStep, subject: System
                 return _advice_for_nodes_without_containers(side)
     if unknown := [share.node for share in fault.shares if share.count is None or not share.is_exact]:
         return f"the last counts of {', '.join(unknown)} are unknown: keep the node up meanwhile"
+    if isinstance(step, CallFaultStep):
+        return _NO_MATCHING_CALL
     return _NO_CALL if is_own else _ADVICE.get(fault.planes[0], _NO_PACKET)
 
 

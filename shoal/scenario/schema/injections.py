@@ -11,6 +11,7 @@ from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope, pee
 from shoal.node.chaos.kinds import Flows, Plane
 from shoal.node.errors import InvalidParameter
 from shoal.scenario.schema import model
+from shoal.scenario.schema.call_fault_steps import CallFaultStep
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep
 from shoal.scenario.schema.partition_shapes import unreachable_peers_in_ring
 from shoal.scenario.schema.step import FaultStep
@@ -46,7 +47,9 @@ def fault_injection_requests(
     _check_fault_scope(step, chosen)
     ends = list(_affected_nodes_and_peers(step, nodes))
     _, peers, direction = ends[0]
-    if chosen == (Plane.CONTAINERS,) and (step.to or peers) and all(end[1] == peers for end in ends):
+    # To tell a caller outside from a container behind NAT, all nodes must name the senders of frames.
+    has_two_ends = step.to or peers or (isinstance(step, CallFaultStep) and step.outside)
+    if chosen == (Plane.CONTAINERS,) and has_two_ends and all(end[1] == peers for end in ends):
         hosts = tuple(end[0] for end in ends)
         packets = step.containers, step.to, step.protocols, step.ports
         scope = Scope(peers, direction, chosen, step.networks, *packets, () if hosts == (*nodes,) else hosts)
@@ -60,6 +63,11 @@ def fault_injection_requests(
         way = Direction.OUTGOING if _covers_all_node_pairs(step, chosen) else direction
         scope = Scope(peers, way, chosen, step.networks, containers, step.to, step.protocols, step.ports)
         yield node, FaultInjectionRequest(kind, scope, step.lasts, step.id)
+
+
+def has_call_faults(scenario: model.Scenario) -> bool:
+    """Return whether a scenario has faults of calls, for which nodes must see the start of connections."""
+    return any(isinstance(step, CallFaultStep) for step in scenario.timeline)
 
 
 def skews_only_host_clocks(step: model.AnyStep) -> bool:

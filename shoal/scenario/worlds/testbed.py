@@ -286,6 +286,9 @@ class Testbed(HostController, Protocol):
     def collect_new_node_crashes(self) -> Verdict:
         """Return the crashes in the nodes' own code that have occurred since this method was last called."""
 
+    async def follow_calls(self) -> None:
+        """Make all nodes read each connection from its start, so that later faults can tell its calls."""
+
     def register_observer(self, observer: TestbedObserver, *, closely: bool) -> None:
         """Register an observer for snapshots of the swarm.
 

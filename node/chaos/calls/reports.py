@@ -1,0 +1,86 @@
+"""Defines what a node reports about connections. shoal/scenario/worlds/call_log.py makes a log of it."""
+
+from __future__ import annotations
+
+from typing import Any, TypeAlias, get_args
+
+import msgspec
+
+from ...calls.events import CallEvent
+from ...model.call_protocols import CallProtocol
+
+_EVENT_TYPES: tuple[Any, ...] = get_args(CallEvent)
+
+
+class _Report(msgspec.Struct, frozen=True, tag=True, array_like=True, gc=False):
+    connection: int
+    """Counts the connections of a node since its start."""
+    at: float
+    """Seconds on a clock that no fault changes."""
+
+
+class Opened(_Report, frozen=True):
+    """The node has seen the first packet of a connection or a UDP flow."""
+
+    callers: tuple[str, ...]
+    """The names of the calling container; none if the caller is outside the cluster."""
+    callees: tuple[str, ...]
+    """The names of the container that has the called address."""
+    caller_end: tuple[bytes, int]
+    callee_end: tuple[bytes, int]
+
+
+class Identified(_Report, frozen=True):
+    """The node has learned more about a connection."""
+
+    callees: tuple[str, ...]
+    protocol: CallProtocol
+    is_accepted: bool
+
+
+class Carried(_Report, frozen=True):
+    """A packet has passed that caused no other report."""
+
+    has_data: bool
+
+
+class Read(_Report, frozen=True):
+    """The reader of the protocol has found an event."""
+
+    type_number: int
+    values: tuple[Any, ...]
+
+    @classmethod
+    def of_event(cls, connection: int, at: float, event: CallEvent) -> Read:
+        """Wrap an event, which has no tag of its own."""
+        return cls(connection, at, _EVENT_TYPES.index(type(event)), event)
+
+    @property
+    def event(self) -> CallEvent:
+        """The wrapped event."""
+        event: CallEvent = _EVENT_TYPES[self.type_number](*self.values)
+        return event
+
+
+class Hit(_Report, frozen=True):
+    """A fault has chosen a call."""
+
+    call: int
+    fault: str
+
+
+class Closed(_Report, frozen=True):
+    """One end sends no more data."""
+
+    is_by_caller: bool
+
+
+class Forgotten(_Report, frozen=True):
+    """No further report about the connection follows."""
+
+
+class Missed(_Report, frozen=True):
+    """The node has lost track of a connection."""
+
+
+Report: TypeAlias = Opened | Identified | Carried | Read | Hit | Closed | Forgotten | Missed
