@@ -40,9 +40,9 @@ class DeployableComposeProject(ComposeProjectOnHosts):
     @classmethod
     def from_compose_model(cls, model: Mapping[str, Any], scenario: Scenario) -> DeployableComposeProject:
         """Create the project from its Compose configuration and a scenario's hosts and data folders."""
-        idle = getattr(scenario, "idle", ())
-        model = with_services_enabled(model, idle)
-        return cls(model, scenario.place, nodes=node_names(scenario), data=scenario.data, idle=idle)
+        idle = scenario.idle
+        model = with_services_enabled(model, scenario.idle)
+        return cls(model, scenario.place, nodes=node_names(scenario), data=scenario.data, idle=scenario.idle)
 
     def find_scenario_errors(self, scenario: Scenario) -> Iterator[Problem]:
         """Validate a scenario against this Compose project, and yield (path, message) for each error."""
