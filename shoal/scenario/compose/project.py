@@ -40,7 +40,6 @@ class DeployableComposeProject(ComposeProjectOnHosts):
     @classmethod
     def from_compose_model(cls, model: Mapping[str, Any], scenario: Scenario) -> DeployableComposeProject:
         """Create the project from its Compose configuration and a scenario's hosts and data folders."""
-        idle = scenario.idle
         model = with_services_enabled(model, scenario.idle)
         return cls(model, scenario.place, nodes=node_names(scenario), data=scenario.data, idle=scenario.idle)
 
