@@ -34,6 +34,7 @@ ALIASES = {
     "run": ("containers",),
     "services": ("requests", "ports", "update"),
     "sim": ("scenarios", "hosts", "virtual-time"),
+    "try": ("try-repaired",),
     "workload": ("redis-workload", "psql-workload"),
 }
 """The names of earlier releases, and the benchmarks that have their rows."""

@@ -1,56 +1,143 @@
-"""`shoal try` on the repaired shop of the examples."""
+"""`shoal try` on the shop of the examples, with and without its bugs, and on a project of ten services."""
 
 from __future__ import annotations
 
 import json
 import os
-import statistics
+import shutil
+import socket
 import subprocess
-import sys
+import tempfile
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
+from tests.support.addresses import free_port
+from tests.tools.bench import own_cpu
 from tests.tools.bench.figures import Benchmark, Row, Section, Ways
 from tests.tools.bench.networks import require
+from tests.tools.bench.versions import CACHE, CHECKOUT, HERE, Version, prepare
 
-SHOP = Path(__file__).parents[3] / "examples/buggy-shop"
-REPAIRED = dict.fromkeys(("TIMEOUT", "RESOLVE", "RETRY", "RECONNECT"), "fixed")
-GOALS_S = {"own": 3.0, "whole": 360.0}
+EARLIER = Version(CACHE / "b9ef8d5d")
+"""Version 0.5.0. The release that other rows compare with has no `shoal try`."""
+SHOP = CHECKOUT.root / "examples/buggy-shop"
+BUGS = "TIMEOUT", "RESOLVE", "RETRY", "RECONNECT"
+TIMEOUT_S = 3600
 
 
-def try_shop() -> dict[str, float]:
-    """Return the seconds of the whole command, and Shoal's mean and largest share of an experiment."""
-    tests = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "tests"]
-    command, begun = [sys.executable, "-m", "shoal", "try", "--json", "--", *tests], time.monotonic()
-    printed = subprocess.check_output(command, cwd=SHOP, env=os.environ | REPAIRED)
-    shares = [row["own_s"] for row in json.loads(printed)["rows"]]
-    return {"whole": time.monotonic() - begun, "own": statistics.mean(shares), "largest": max(shares)}
+@dataclass(frozen=True)
+class Project:
+    """A Compose project that has a folder of tests, and publishes the port SHOP_PORT."""
+
+    folder: Path
+    variables: dict[str, str]
+    exit_code: int = 0
+    records_cpu: bool = False
+
+
+BUGGY = Project(SHOP, dict.fromkeys(BUGS, "bug"), exit_code=1)
+REPAIRED = Project(SHOP, dict.fromkeys(BUGS, "fixed"), records_cpu=True)
+TEN = Project(HERE / "ten_services", {})
+
+
+def run_try(project: Project, shoal: Sequence[str | Path], prefix: Path) -> tuple[int, dict[str, float]]:
+    """Try a copy of a project with the command ``shoal``. Return the exit code, and figures in seconds.
+
+    The output goes to PREFIX.json and PREFIX.err.
+    """
+    recording, figures = Path(f"{prefix}.perf"), {}
+    recorder = own_cpu.recorder(recording) if project.records_cpu else []
+    tests = CHECKOUT.programs / "pytest", "-p", "no:cacheprovider", "tests"
+    port = {"SHOP_PORT": str(free_port("127.0.0.1", socket.SOCK_STREAM))}
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        open(f"{prefix}.json", "w") as result,
+        open(f"{prefix}.err", "w", buffering=1) as progress,
+    ):
+        copy, begun = shutil.copytree(project.folder, Path(folder, project.folder.name)), time.monotonic()
+        with subprocess.Popen(
+            [*recorder, *shoal, "try", "--json", "--", *tests],
+            cwd=copy,
+            env=os.environ | project.variables | port,
+            stdin=subprocess.DEVNULL,
+            stdout=result,
+            stderr=subprocess.PIPE,
+            text=True,
+        ) as process:
+            try:
+                for line in process.stderr:
+                    progress.write(line)
+                    if line.startswith("ERROR"):
+                        figures.setdefault("first", time.monotonic() - begun)
+                process.wait()
+            finally:
+                process.terminate()
+        figures["whole"] = time.monotonic() - begun
+    return process.returncode, figures | (own_cpu.read_cpu_s(recording) if recorder else {})
+
+
+def measure(project: Project, version: Version) -> dict[str, float]:
+    """Return the figures of a run, which must reach its end and the right verdict."""
+    with tempfile.TemporaryDirectory() as folder:
+        code, figures = run_try(project, [version.programs / "shoal"], Path(folder, "try"))
+        said = Path(folder, "try.err").read_text()[-2000:]
+        assert code == project.exit_code, f"shoal try exits with {code}, not {project.exit_code}\n{said}"
+        stopped = json.loads(Path(folder, "try.json").read_text())["stopped"]
+        assert not stopped, f"shoal try has stopped early: {stopped}"
+    return figures
 
 
 @contextmanager
-def of_shop() -> Iterator[Ways]:
+def of_shop(project: Project) -> Iterator[Ways]:
+    require("redis-server", *(["perf"] if project.records_cpu else []))
+    prepare(EARLIER)
+    CHECKOUT.compile()
+    yield {
+        "checkout": partial(measure, project, CHECKOUT),
+        "earlier": partial(measure, project, EARLIER),
+        "minute": lambda: 60.0,
+    }
+
+
+@contextmanager
+def of_ten_services() -> Iterator[Ways]:
     require("redis-server")
-    yield {"shop": try_shop, "goal": lambda: GOALS_S}
+    CHECKOUT.compile()
+    yield {"checkout": partial(measure, TEN, CHECKOUT), "goal": lambda: 900.0}
+
+
+def _benchmark(name: str, ways: Callable[[], AbstractContextManager[Ways]], *rows: Row) -> Benchmark:
+    return Benchmark(name, ways, rows, rounds=1, timeout_s=TIMEOUT_S)
 
 
 SECTION = Section(
     "Trying a project",
     """
-[`shoal try`](try.md) runs on the repaired `examples/buggy-shop`. Shoal's share of an experiment is the time
-to inject the fault, to end it, and to run the automatic checks. A run spends most of its time waiting, so
-these rows use fixed target times as their baseline.
+[`shoal try`](try.md) runs on `examples/buggy-shop`, with its four bugs and after their repair. It also runs
+on a correct project of ten services and 17 links, whose tests take 2 s. The baseline is version 0.5.0 or a
+fixed time. A run takes minutes, so there is only one round. Shoal's own CPU time is that of the command, the
+hosts, etcd, crun and Compose, as recorded by `perf`. It leaves out the tests and the containers' programs.
 """,
     (
-        Benchmark(
-            "try",
-            of_shop,
-            (
-                Row("Shoal's mean share of an experiment", "s", "shop.own", "goal.own", most=1),
-                Row("its largest share", "s", "shop.largest", "goal.own"),
-                Row("the whole command", "s", "shop.whole", "goal.whole", most=1),
-            ),
+        _benchmark(
+            "try-buggy",
+            partial(of_shop, BUGGY),
+            Row("buggy shop: the first error, against a minute", "s", "checkout.first", "minute", most=1),
+            Row("buggy shop: the whole command", "s", "checkout.whole", "earlier.whole", most=0.5),
+        ),
+        _benchmark(
+            "try-repaired",
+            partial(of_shop, REPAIRED),
+            Row("repaired shop: the whole command", "s", "checkout.whole", "earlier.whole", most=1),
+            Row("repaired shop: Shoal's own CPU time", "s", "checkout.own", "earlier.own", most=0.5),
+        ),
+        _benchmark(
+            "try-ten",
+            of_ten_services,
+            Row("ten services: the whole command, against 15 minutes", "s", "checkout.whole", "goal", most=1),
         ),
     ),
 )

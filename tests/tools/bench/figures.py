@@ -96,6 +96,7 @@ class Benchmark:
     ways: Callable[[], AbstractContextManager[Ways]]
     rows: tuple[Row, ...]
     rounds: int = ROUNDS_MIN
+    timeout_s: int = 900
 
     @property
     def needs_release(self) -> bool:

@@ -25,7 +25,7 @@ QUESTIONS = {
     "How fast are experiments?": (
         Headline("time to start three hosts", "up", "ready"),
         Headline("time of `docker run --rm`", "containers"),
-        Headline("time of `shoal try` on the example shop", "try", "whole command"),
+        Headline("time of `shoal try` on the example shop", "try-repaired", "whole command"),
         Headline("CPU time to simulate 16 seeds of a partition", "scenarios"),
         Headline("runs of three real etcd members in a CPU minute", "schedules", "as branches"),
         Headline("CPU time to check 102 histories of etcd", "judge-etcd", peer="Porcupine"),

@@ -66,8 +66,8 @@ as the spread. The last two columns give the median absolute values, as a rough 
 * A row that compares with the release guards against regression: the same work may cost at most {COST_MAX}
   times as much as in the release. A rate, such as requests per second, must therefore be at least
   {RATE_MIN:.3f} times the release's rate.
-* The benchmarks need Debian's docker-cli, golang-go, iperf3, iputils-ping, nftables, postgresql, redis-server
-  and vdeplug.
+* The benchmarks need Debian's docker-cli, golang-go, iperf3, iputils-ping, linux-perf, nftables, postgresql,
+  redis-server and vdeplug.
 """
 
 

@@ -17,7 +17,7 @@ from tests.tools.bench.figures import Benchmark, Measured, Ways
 
 LAST_ROUND_S = 200
 """No round begins later than this after the first."""
-TIMEOUT_S, CLEAN_UP_S = 900, 60
+CLEAN_UP_S = 60
 
 
 def reason(error: BaseException) -> str:
@@ -63,13 +63,17 @@ def measure(benchmark: Benchmark, rounds: int) -> Measured:
         child = multiprocessing.get_context("fork").Process(target=_child, args=arguments)
         child.start()
         try:
-            child.join(TIMEOUT_S)
+            child.join(benchmark.timeout_s)
         finally:
             code = child.exitcode
             child.terminate()
             child.join(CLEAN_UP_S)
             child.kill()
         if code != 0:
-            why = f"it takes more than {TIMEOUT_S} s" if code is None else f"its process exits with {code}"
+            why = (
+                f"it takes more than {benchmark.timeout_s} s"
+                if code is None
+                else f"its process exits with {code}"
+            )
             return Measured(errors={"": why})
         return msgspec.json.decode(Path(folder, "result").read_bytes(), type=Measured)
