@@ -172,6 +172,7 @@ EXPECTED: Mapping[str, SettingConstraint] = {
         _are_valid_generic_resources,
     ),
     "lease_s": _range_constraint(0.5, 600, " seconds"),
+    "idle_pause_s": _range_constraint(0, 60, " seconds"),
     "node_down_after_s": _range_constraint(0, 86400, " seconds"),
     "key_rotation_s": _range_constraint(1, 31_536_000, " seconds"),
     "plugin_timeout_s": _range_constraint(0.5, 600, " seconds"),

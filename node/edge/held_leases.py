@@ -50,10 +50,14 @@ class LeaseRevocationInfo(msgspec.Struct, frozen=True):
 
 @dataclass(slots=True)
 class _LeaseRenewalState:
+    ttl_s: int
     ticks: int = 0
     """The number of ticks since the last renewal."""
     renewals: int = 0
     """The number of renewals in flight to etcd."""
+    renewed_at: float = -math.inf
+    confirmed_at: float = -math.inf
+    """When the last renewal that etcd has confirmed began."""
 
 
 def lease_ttl_margin_s() -> float:
@@ -74,7 +78,11 @@ def open_store(
     block = config.underlay_address.rpartition(".")[0]
     if supervisor and all(endpoint.startswith(f"{block}.") for endpoint in endpoints):
         return StallTolerantLeaseStore(
-            store, endpoints, config.directory / FOLDER, lambda: os.getppid() == supervisor
+            store,
+            endpoints,
+            config.directory / FOLDER,
+            lambda: os.getppid() == supervisor,
+            config.idle_pause_s,
         )
     return store
 
@@ -83,14 +91,20 @@ class StallTolerantLeaseStore(StoreWrapper):
     """A store wrapper whose leases do not expire merely because the machine is overloaded.
 
     Time counts towards a lease's TTL only while this process is running and is not waiting for etcd to answer
-    a renewal.
+    a renewal. For ``pause_s`` after a renewal in etcd, punctual renewals are only counted here.
     """
 
     def __init__(
-        self, inner: Store, endpoints: tuple[str, ...], folder: Path, is_supervised: Callable[[], bool]
+        self,
+        inner: Store,
+        endpoints: tuple[str, ...],
+        folder: Path,
+        is_supervised: Callable[[], bool],
+        pause_s: float = 0.0,
     ) -> None:
         super().__init__(inner)
         self._endpoints, self._folder, self._is_supervised = endpoints, folder, is_supervised
+        self._pause_s = min(pause_s, lease_ttl_margin_s() / 4)  # most of the margin is left for stalls
         self._held: dict[int, _LeaseRenewalState] = {}
         self._tasks = TaskScope(report_unexpected_exception)
 
@@ -102,7 +116,7 @@ class StallTolerantLeaseStore(StoreWrapper):
                 self._folder.mkdir(exist_ok=True)
                 self._revocation_file_path(lease).write_bytes(msgspec.json.encode(note))
                 if not self._tasks.is_closed:
-                    self._held[lease] = _LeaseRenewalState()
+                    self._held[lease] = _LeaseRenewalState(note.ttl_s)
                     self._tasks.start(self._revoke_when_expired(note, self._held[lease]), "expiry of a lease")
                 return lease
         return await self._inner.grant(ttl_s)
@@ -112,9 +126,16 @@ class StallTolerantLeaseStore(StoreWrapper):
             return await self._inner.renew(lease)
         if held.ticks >= TICKS or not self._is_supervised():
             raise LeaseExpired(lease)
-        held.ticks, held.renewals = 0, held.renewals + 1
+        now = asyncio.get_running_loop().time()
+        if now - held.renewed_at >= held.ttl_s:  # if the node was paused, the supervisor has revoked it
+            held.confirmed_at = -math.inf
+        held.ticks, held.renewed_at = 0, now
+        if now - held.confirmed_at < self._pause_s:
+            return None
+        held.renewals += 1
         try:
             await self._inner.renew(lease)
+            held.confirmed_at = now
         finally:
             held.renewals -= 1
 

@@ -90,6 +90,7 @@ class Membership:
         self.lease = 0
         """The lease under which this node is a member; 0 if it has none."""
         self._lease_s = 0.0
+        self._probe_interval_s = max(PROBE_INTERVAL_S, config.idle_pause_s)
         cache.listeners.append(self._on_changes)
 
     def reset_for_new_swarm(self, record: NodeRecord, started: str, data_port: int = 0) -> None:
@@ -239,7 +240,7 @@ class Membership:
     async def probe_other_members(self, clock: Clock, rng: random.Random) -> None:
         """Periodically probe a few random members, and announce new revisions to them, until cancelled."""
         while True:
-            await clock.sleep(PROBE_INTERVAL_S)
+            await clock.sleep(self._probe_interval_s)
             for other in self._choose_members_to_probe(rng):
                 health = self.health.setdefault(other.name, MemberHealth())
                 try:

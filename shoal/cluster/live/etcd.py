@@ -41,6 +41,8 @@ class EtcdMember:
     address: str = "127.0.0.1"
     certificates: Path | None = None
     """A directory with ca.pem, cert.pem and key.pem. If set, clients and peers must use mutual TLS."""
+    saves_cpu: bool = False
+    """Whether a single member ticks rarely, at the price of a slower start."""
 
     @property
     def client_endpoint(self) -> str:
@@ -75,7 +77,7 @@ def etcd_command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMe
     because all members are local, and because etcd's minimum lease TTL is one and a half election timeouts.
     """
     heartbeat_ms, election_ms = (20, 100) if len(cluster) == 1 else (50, 250)
-    if len(cluster) == 1 and is_guest_kernel():  # there timer ticks are costly, and a slower start is not
+    if len(cluster) == 1 and (member.saves_cpu or is_guest_kernel()):  # a guest's timer ticks are costly
         heartbeat_ms, election_ms = 125, 625
     client_url = f"{member.url_scheme}://{member.client_endpoint}"
     settings = {

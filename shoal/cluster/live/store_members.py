@@ -33,6 +33,7 @@ class EtcdMemberSupervisor:
                 address=etcd_address(cluster.block, number),
                 certificates=cluster.certificate_directory
                 and cluster.certificate_directory / etcd_member_name(number),
+                saves_cpu=any(node.config.idle_pause_s for node in cluster.nodes),
             )
             for number in range(1, cluster.etcd_members + 1)
         ]

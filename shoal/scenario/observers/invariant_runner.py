@@ -78,8 +78,10 @@ class InvariantRunner:
         """Take and check a snapshot at every interval, until cancelled. ``every_s`` is for a small swarm."""
         while True:
             # Rare snapshots could take several short problems for one that outlasts its grace period.
-            has_problem = any(invariant.has_problems for invariant in self.invariants)
-            base_s = SPARSE_INTERVAL_S if is_sparse() and not has_problem else every_s
+            if any(invariant.has_problems for invariant in self.invariants):
+                base_s = min(every_s, SPARSE_INTERVAL_S)
+            else:
+                base_s = SPARSE_INTERVAL_S if is_sparse() else every_s
             self._interval_s = base_s * max(1, len(testbed.node_names()) // NODES_PER_INTERVAL)
             await testbed.sleep_until(testbed.now() + self._interval_s)
             self.on_snapshot(await testbed.take_swarm_snapshot())

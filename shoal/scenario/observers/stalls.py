@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable
+from typing import Protocol, runtime_checkable
 
 from shoal.machine import timeouts
 from shoal.node.tasks import TaskScope
@@ -31,8 +32,16 @@ BUSY_TEXT = "this machine was busy"
 LESS_LOAD = "run it again, with less load on this machine"
 
 
+@runtime_checkable
+class SeesIdleNodes(Protocol):
+    """A testbed whose hosts are processes of this machine."""
+
+    def is_node_idle(self, node: str) -> bool:
+        """Return whether a host is known to be waiting for work, so that it cannot be stalled."""
+
+
 class StallDetector:
-    """Detects stalled hosts by pinging them regularly, and detects high load on the machine.
+    """Detects stalled hosts by pinging those that are not idle, and detects high load on the machine.
 
     It reports both to ``parties``, which decides whether they may have caused a finding.
     """
@@ -53,6 +62,9 @@ class StallDetector:
         """Whether each living host should stay a member of the swarm."""
         tick_s = SPARSE_TICK_S if testbed.avoids_polling else TICK_S
         self._tick_s = tick_s * max(1, len(testbed.node_names()) // NODES_PER_TICK)
+        self._is_idle: Callable[[str], bool] = lambda _: False
+        if isinstance(testbed, SeesIdleNodes) and not testbed.avoids_polling:
+            self._is_idle = testbed.is_node_idle
         self._pings: dict[str, asyncio.Task[Outcome]] = {}
         self._silent: dict[str, int] = {}
         """For how many ticks each host has not answered. A stall of Shoal itself is only one tick."""
@@ -65,7 +77,7 @@ class StallDetector:
         self.expects_members = True
         while True:
             for node in self._docker.living:
-                if node not in self._pings:
+                if node not in self._pings and (self._silent.get(node) or not self._is_idle(node)):
                     ping = self._testbed.request(node, "GET", "/_ping")
                     self._pings[node] = tasks.start(ping, f"ping of {node}")
             due, self._away_s = self._testbed.now() + self._tick_s, 0.0

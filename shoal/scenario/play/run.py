@@ -123,12 +123,17 @@ class Run:
         """The lease of the swarm's hosts; None if the run does not wait for them to recover."""
 
     async def start_observers_and_traffic(
-        self, *, shares_cluster: bool = False, snapshot_every_s: float = INTERVAL_S
+        self,
+        *,
+        shares_cluster: bool = False,
+        snapshot_every_s: float = INTERVAL_S,
+        records_outages: bool = True,
     ) -> None:
         """Start observing the swarm, and start the scenario's traffic and watches.
 
         Set ``shares_cluster`` if the run uses an existing cluster that stays in use afterwards, as in a lab.
         The run then checks only the invariants that its scenario names, and does not wait for recovery.
+        Without ``records_outages``, a Compose project is not polled, and the result lists no services.
         """
         scenario, testbed = self.scenario, self.testbed
         if shares_cluster:
@@ -149,9 +154,11 @@ class Run:
         if testbed.can_stall and not shares_cluster:  # others may pause the hosts of a shared cluster
             self.tasks.start(self.stalls.run(self.tasks), "stalls")
         self.scenario = replace(scenario, traffic=(), watch={}, judge=())
-        await self.add_partial_scenario(scenario)
+        await self.add_partial_scenario(scenario, records_outages=records_outages)
 
-    async def add_partial_scenario(self, part: model.Scenario, *, is_scripted: bool = False) -> None:
+    async def add_partial_scenario(
+        self, part: model.Scenario, *, is_scripted: bool = False, records_outages: bool = True
+    ) -> None:
         """Add the traffic, watches, rules and Compose project of a partial scenario to the running run."""
         old, self._is_finished = self.scenario, False
         self.scenario = replace(
@@ -163,7 +170,7 @@ class Run:
         )
         self._tests_containers |= bool(part.compose or part.judge or part.traffic or part.watch)
         self.parties.tests_programs |= has_user_programs_under_test(part)
-        if part.compose:
+        if part.compose and records_outages:
             await self._project.start_polling(self.tasks)
         for number, spec in enumerate(part.traffic, len(old.traffic)):
             settle = old.settle if spec.settle is None else spec.settle
@@ -211,9 +218,8 @@ class Run:
         facts = NO_FACTS
         self._has_recovered = self._is_finished = False
         self._tests_containers |= isinstance(step, model.ExecStep) or bool(getattr(step, "source", ""))
-        self.parties.tests_programs |= has_user_programs_under_test(
-            model.Scenario(title="", timeline=(step,))
-        )
+        only_step = model.Scenario(title="", timeline=(step,))
+        self.parties.tests_programs |= has_user_programs_under_test(only_step)
         if not isinstance(step, model.ExpectStep):
             self.log.log_progress(describe_step(step))
         try:
@@ -230,11 +236,8 @@ class Run:
         done = build_step_result(number, step, began, self.testbed.now(), skipped=skipped)
         done = replace(done, problem=problem, said=done.said or said, aimed=self._aims.pop(number, {}))
         self.log.record_step(step, done)
-        if (
-            isinstance(step, RemoveNodeStep)
-            and step.node in self.docker.living
-            and not (problem or step.fails)
-        ):
+        removed = step.node if isinstance(step, RemoveNodeStep) and not (problem or step.fails) else ""
+        if removed in self.docker.living:
             self.on_membership_change()
         report_step_result(self.log, step, done, facts, names_step=names_step)
         return done

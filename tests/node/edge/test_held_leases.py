@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 
 import pytest
 
@@ -38,3 +39,43 @@ def test_when_a_lease_of_three_seconds_ends(latency_s, pause_s, is_supervised, s
         await store.close()
 
     loop.run(play())
+
+
+def test_a_lease_that_is_rarely_renewed_in_etcd_stays_and_still_ends_in_time(tmp_path):
+    async def play():
+        now, calls_at = asyncio.get_running_loop().time, set()
+
+        async def count():
+            calls_at.add(now())
+
+        cluster = InMemoryEtcd(now)
+        store = StallTolerantLeaseStore(cluster.new_client("node-1", count), (), tmp_path, lambda: True, 15)
+        lease = await store.grant(3)
+        await store.commit(Transaction((), (Put("/member", b"", lease),)))
+        for _ in range(145):
+            await store.renew(lease)
+            await asyncio.sleep(1)
+        assert len(calls_at) == 10
+        assert await cluster.get("/member") is not None
+        await asyncio.sleep(2.1)
+        assert await cluster.get("/member") is None
+        await store.close()
+
+    loop.run(play())
+
+
+@pytest.mark.slow
+def test_a_node_that_was_paused_learns_at_once_that_its_lease_is_revoked(tmp_path):
+    async def play():
+        cluster = InMemoryEtcd(time.monotonic)
+        session = cluster.new_client("node-1", lambda: asyncio.sleep(0))
+        store = StallTolerantLeaseStore(session, (), tmp_path, lambda: True, 15)
+        lease = await store.grant(1)
+        await store.renew(lease)
+        time.sleep(1)  # noqa: ASYNC251 - a paused node runs no timers
+        await session.revoke(lease)
+        with pytest.raises(LeaseExpired):
+            await store.renew(lease)
+        await store.close()
+
+    asyncio.run(play())

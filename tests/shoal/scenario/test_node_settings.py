@@ -18,7 +18,7 @@ WITHOUT_EFFECT = {
     *("lan_address", "lan_gateway", "lan_hairpin", "lan_routes", "bridge_macs", "icc"),
     *("default_address_pools", "default_addr_pool", "default_addr_pool_mask_length"),
     *("cpus", "memory", "generic_resources"),
-    *("lease_s", "node_down_after_s", "key_rotation_s", "plugin_timeout_s"),
+    *("lease_s", "idle_pause_s", "node_down_after_s", "key_rotation_s", "plugin_timeout_s"),
     "internet",  # a file can only turn it off
 }
 REMOTE = "https://mirror.invalid"
