@@ -66,7 +66,9 @@ class ConnectionReader:
                 next(direction.reading)
         except Exception as error:  # noqa: BLE001 - even a parser's bug must not stop a node's traffic
             self._fall_back(error)
-            if direction is self._callee and self._calls.open_calls and not direction.stream.unread:
+            # The parser may have used up the bytes that must now begin or end an opaque call.
+            expected = self._callee if self._calls.open_calls else self._caller
+            if direction is expected and not direction.stream.unread:
                 direction.stream.unread += data
         if not self._parser and not self._is_detecting:
             self._read_opaque(self._other(direction))

@@ -53,7 +53,7 @@ _POSTGRESQL_TOKEN = re.compile(
 _MYSQL_TOKEN = re.compile(
     r"(?P<comment>(?:--\s|#)(?:(?<=\n)|[^\n]*+)|/\*M?!\d*|/\*.*?(?:\*/|\Z))"
     r"""|(?P<value>'(?:[^'\\]++|\\.)*+'?|"(?:[^"\\]++|\\.)*+"?|\d\w*+)"""
-    rf"|`[^`]*+`?|{_NAME_OR_SIGN}",
+    rf"|`[^`]*+`?|@@|{_NAME_OR_SIGN}",
     re.DOTALL,
 )
 _COMMENT_EDGE = re.compile(r"/\*|\*/")
@@ -136,7 +136,7 @@ class _Tokens:
         return Statement(verb if verb in _OTHER_VERBS else "QUERY", Effect.READ)
 
     def _describe_select(self) -> Statement:
-        if self._words[1:3] == ["?", ""]:
+        if self._words[1:3] == ["?", ""] or self._words[1] == "@@":  # a ping, or MySQL's settings
             return Statement("SELECT", Effect.SETUP)
         if not self._is_mysql and (target := self._find_outside_brackets("INTO")):
             return Statement(self._name("CREATE", target), Effect.WRITE)

@@ -49,7 +49,7 @@ class PreparedStatements:
 
 
 class Transaction:
-    """Predicts from the requests whether a transaction is open, since a pipeline runs ahead of the replies."""
+    """Predicts from the requests whether a transaction is open, since pipelines run ahead of replies."""
 
     def __init__(self) -> None:
         self.is_autocommit = True
