@@ -48,6 +48,10 @@ class Run:
     def play(self, trigger: str) -> str:
         """Play a trigger, and return "passed", "failed" or why it has shown nothing."""
         code = self._shoal("play", trigger, "--json", "--allow-local")
+        if code == 3:
+            return (
+                f"undecided ({'; '.join(msgspec.json.decode(self.file('json').read_bytes())['undecided'])})"
+            )
         if code not in (0, 1) or not (output := self.file("json").read_bytes()):
             return f"exit code {code}"
         return "passed" if code == 0 else trigger_failure(msgspec.json.decode(output)["steps"])

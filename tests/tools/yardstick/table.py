@@ -149,10 +149,10 @@ BUGS = {
         "web",
         ("idle-connection", "dead-connection"),
     ),
-    "synapse-pool": Bug(
+    "adbapi-pool": Bug(
         "matrix-org/synapse#8574",
-        Project("synapse-pool", "Matrix", pypi("matrix-synapse==1.163.2", PSYCOPG)),
-        "synapse",
+        Project("adbapi-pool", "Notes", pypi("twisted==26.10.0", PSYCOPG)),
+        "web",
         ("stays-broken", "gives-up"),
     ),
 }
