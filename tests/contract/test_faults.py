@@ -10,6 +10,7 @@ import math
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import partial
 from itertools import pairwise
 from typing import get_args
 
@@ -19,6 +20,7 @@ import shoal
 from shoal.node.chaos import kinds
 from shoal.scenario.schema import model
 from shoal.scenario.schema.step import FaultStep
+from tests.contract import call_contracts
 from tests.contract.fault_bench import COUNT, SIZE, Arrival, Bench
 from tests.support.session import need_command
 
@@ -36,6 +38,10 @@ STEP_OF = {
     kinds.Bandwidth: "bandwidth",
     kinds.MtuLimit: "mtu",
     kinds.LostReply: "lose-reply",
+    kinds.LostRequest: "lose-request",
+    kinds.HeldReply: "hold-reply",
+    kinds.ForgedAnswer: "answer",
+    kinds.DelayedCall: "delay-call",
     kinds.StalledWatch: "watch-stalled",
     kinds.ClockSkew: "clock-skew",
 }
@@ -307,34 +313,9 @@ def backends_kept(bench: Bench) -> None:
     bench.swarm.wait_until(lambda: answers(5) == 2)
 
 
-COUNTING_SERVER = """
-import contextlib, itertools, socket
-server = socket.create_server(("", 80))
-print("ready", flush=True)
-for number in itertools.count(1):
-    with server.accept()[0] as peer, contextlib.suppress(OSError):
-        peer.recv(99), peer.send(b"%d" % number), peer.recv(1)
-"""
-REQUESTS = """
-for request in (b"GET /post", b"POST /", b"POST /", b"postgres", b"post /", b"GET /"):
-    with socket.create_connection(("counter", 80)) as peer:
-        peer.send(request)
-        try:
-            print(peer.recv(9).decode())
-        except ConnectionResetError:
-            print("reset")
-"""
-
-
-@contract("lose-reply")
-def lose_reply(bench: Bench) -> None:
-    server = bench.swarm.run(
-        "counter", "python", "-c", COUNTING_SERVER, image="python", network="app", on="node-2"
-    )
-    server.wait_for_log("ready")
-    bench.inject("lose-reply", request="POST", containers=["source"], to=["counter"])
-    assert bench.python(REQUESTS).split() == ["1", "reset", "3", "4", "reset", "6"]
-    assert bench.counted() == 2
+contract("lose-reply")(call_contracts.lose_reply)
+for call_fault in call_contracts.EFFECTS:
+    CONTRACTS[call_fault] = call_fault, partial(call_contracts.hit_second_call, step=call_fault)
 
 
 # -- both worlds ----------------------------------------------------------------------------------

@@ -50,14 +50,14 @@ class CallChooser:
 
     def note_obstacle(self, kind: str, protocol: CallProtocol, port: int, *, is_from_start: bool) -> None:
         """Record for the user if a call did not match only because the fault cannot read or answer it."""
-        if isinstance(self.kind, ForgedAnswer) and protocol.is_readable and protocol != CallProtocol.HTTP1:
-            why = f"use {protocol}, but only HTTP/1 can be answered: use lose-request"
+        if isinstance(self.kind, ForgedAnswer) and protocol is not CallProtocol.HTTP1:
+            reason = f"cannot be answered, because their protocol is {protocol}, not HTTP/1: use lose-request"
         elif kind or (self._word is not None and protocol is CallProtocol.UNKNOWN and self._matched):
             return
         elif protocol is CallProtocol.TLS:
-            why = "cannot be read, because they use TLS: turn that off, or select all calls with *"
+            reason = "cannot be read, because they use TLS: turn that off, or select all calls with *"
         elif is_from_start:
-            why = "cannot be read, because Shoal does not know their protocol: select all calls with *"
+            reason = "cannot be read, because Shoal does not know their protocol: select all calls with *"
         else:
-            why = "cannot be read, because their connection is older than the fault: restart the caller"
-        self.active.unread = f"calls to port {port} {why}"
+            reason = "cannot be read, because their connection is older than the fault: restart the caller"
+        self.active.unread = f"calls to port {port} {reason}"

@@ -103,6 +103,8 @@ class FollowedConnection:
 
     def _observe_handshake(self, head: TcpHeaderFields, now: float, *, is_from_caller: bool) -> None:
         if self.link.is_accepted or not head.flags & tcp.SYN:
+            if is_from_caller and head.data and not head.flags & tcp.SYN:  # the SYN-ACK took the fast path
+                self.is_over = self.has_lost_track = True
             return
         if is_from_caller:
             self._requests.window_scale = head.window_scale
@@ -122,14 +124,11 @@ class FollowedConnection:
             link.identify(self._reader.protocol, now)
             link.report_events(events, now)
             link.report_packet(now, has_data=True)
-            if faults and not (self._replies.is_sender_gone or self._replies.is_finished):
-                requests = [event for event in events if isinstance(event, RequestBegan)]
-            else:
-                requests, faults = [], ()
-            if self._marks.lagging is not None and any(isinstance(one, RequestBegan) for one in events):
+            requests = [event for event in events if isinstance(event, RequestBegan)]
+            if requests and self._marks.lagging is not None:
                 for held in self._waiting_replies:
                     held.faults = [fault for fault in held.faults if fault is not self._marks.lagging]
-            if faults:
+            if faults and not (self._replies.is_sender_gone or self._replies.is_finished):
                 piece.faults = self._marks.choose(faults, requests, data, now)
                 self._marks.forget_cancelled(events)
         if piece.closing:

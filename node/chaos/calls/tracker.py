@@ -105,7 +105,7 @@ class CallTracker:
         """Take the faults in force, release what ended ones withheld, and drop needless connections."""
         before = self._faults
         self._faults = {
-            one: before.pop(one, None) or CallChooser(one, one.fault.kind)
+            one: before.pop(one) if one in before else CallChooser(one, one.fault.kind)
             for one in active
             if isinstance(one.fault.kind, CallFault)
         }
