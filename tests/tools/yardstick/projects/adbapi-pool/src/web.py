@@ -1,3 +1,5 @@
+"""Keeps notes in PostgreSQL, over a pool of connections."""
+
 import json
 import os
 import sys

@@ -1,3 +1,5 @@
+"""Defines the queue and its job."""
+
 import os
 import time
 

@@ -1,3 +1,5 @@
+"""Accepts jobs, and says whether they are done."""
+
 from flask import Flask, jsonify
 from tasks import render, store
 

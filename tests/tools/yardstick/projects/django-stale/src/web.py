@@ -1,3 +1,5 @@
+"""Keeps notes in PostgreSQL, over persistent connections."""
+
 import os
 
 from django.conf import settings
