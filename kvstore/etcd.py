@@ -25,7 +25,7 @@ from .etcd_messages import (
     encode_transaction,
     prefix_range,
 )
-from .etcd_watch import EtcdWatch
+from .etcd_watch import QUIET_S, EtcdWatch
 from .store import CommitResult, KeyValue, PrefixSnapshot, Put, Transaction, WatchEventBatch
 
 CALL_TIMEOUT_S = 2.0
@@ -43,16 +43,19 @@ class EtcdStore:
         endpoints: Sequence[str],
         call_timeout_s: float = CALL_TIMEOUT_S,
         credentials: Callable[[], Any] = lambda: None,
+        idle_pause_s: float = 0.0,
     ) -> None:
         """Configure the client without connecting yet. Raises ValueError for invalid endpoints.
 
         Each endpoint is "host:port". If there are several, their hosts must be IPv4 addresses.
         ``credentials()`` returns gRPC credentials, or None without TLS. When it returns a different object,
         the certificates have changed, and the client opens a new connection.
+        ``idle_pause_s`` is the least time between checks that a silent etcd still answers.
         """
         self._target = grpc_target(endpoints)
         self._name = f"etcd at {', '.join(endpoints)}"
         self._timeout_s = call_timeout_s
+        self._quiet_s = max(QUIET_S, idle_pause_s)
         self._credentials = credentials
         self._connection: EtcdConnection | None = None
         self._former_connection: EtcdConnection | None = None
@@ -87,7 +90,7 @@ class EtcdStore:
 
     @asynccontextmanager
     async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[WatchEventBatch]]:
-        watch = EtcdWatch(self._current_connection().watch, prefix, revision)
+        watch = EtcdWatch(self._current_connection().watch, prefix, revision, self._quiet_s)
         self._watches[watch] = None
         try:
             await watch.open(self._newest_revision)
@@ -147,7 +150,9 @@ class EtcdStore:
         credentials = self._credentials()
         if self._connection is None or self._connection.credentials is not credentials:
             self._former_connection = self._connection
-            self._connection = EtcdConnection(self._target, self._name, self._timeout_s, credentials)
+            self._connection = EtcdConnection(
+                self._target, self._name, self._timeout_s, credentials, self._quiet_s
+            )
         return self._connection
 
     async def _newest_revision(self) -> int:

@@ -35,9 +35,7 @@ CHANNEL_OPTIONS = (
     ("grpc.min_reconnect_backoff_ms", round(1000 * timeouts.timeout_scale_factor())),
     ("grpc.max_reconnect_backoff_ms", 500),
     ("grpc.dns_min_time_between_resolutions_ms", 1000),
-    # Close a connection whose other end is frozen or gone without notice. etcd allows pings this
-    # often as long as it sends something in between, and every watch makes it do so (etcd_watch.py).
-    ("grpc.keepalive_time_ms", 1000),
+    # Close a connection whose other end is frozen or gone without notice.
     ("grpc.keepalive_timeout_ms", PING_MS),
     ("grpc.http2.ping_timeout_ms", PING_MS),  # else it is a minute, in spite of the line above
     ("grpc.max_receive_message_length", LISTING_BYTES_MAX),
@@ -81,9 +79,11 @@ class EtcdConnection:
     With gRPC channel ``credentials``, the connection uses mutual TLS.
     """
 
-    def __init__(self, target: str, name: str, timeout_s: float, credentials: Any = None) -> None:
+    def __init__(
+        self, target: str, name: str, timeout_s: float, credentials: Any = None, quiet_s: float = 1.0
+    ) -> None:
         self.credentials = credentials
-        self._channel = _open_channel(target, credentials)
+        self._channel = _open_channel(target, credentials, quiet_s)
         self._name = name
         self._timeout_s = timeout_s
         self._closed = False
@@ -174,11 +174,13 @@ class EtcdConnection:
         return error_type(f"{self._name} cannot be reached: {error_text(error)}")
 
 
-def _open_channel(target: str, credentials: Any) -> Any:
+def _open_channel(target: str, credentials: Any, quiet_s: float) -> Any:
+    # etcd allows frequent pings as long as it sends something in between, and every watch makes it do so.
+    options = (*CHANNEL_OPTIONS, ("grpc.keepalive_time_ms", round(1000 * quiet_s)))
     if credentials is None:
-        return grpc.aio.insecure_channel(target, options=CHANNEL_OPTIONS)
+        return grpc.aio.insecure_channel(target, options=options)
     expected = ("grpc.ssl_target_name_override", SERVER_NAME)
-    return grpc.aio.secure_channel(target, credentials, options=(*CHANNEL_OPTIONS, expected))
+    return grpc.aio.secure_channel(target, credentials, options=(*options, expected))
 
 
 def error_text(error: Exception) -> str:

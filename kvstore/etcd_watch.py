@@ -41,11 +41,11 @@ class EtcdWatch(AsyncIterator[WatchEventBatch]):
     Call open() before iterating, and close() at the end.
     """
 
-    def __init__(self, stub: rpc.WatchStub, prefix: str, revision: int) -> None:
+    def __init__(self, stub: rpc.WatchStub, prefix: str, revision: int, quiet_s: float = QUIET_S) -> None:
         """Prepare to watch ``prefix`` from ``revision`` on. Raises ValueError if the revision is below 1."""
         if revision < 1:
             raise ValueError(f"there is no revision {revision}")
-        self._stub = stub
+        self._stub, self._quiet_s = stub, quiet_s
         self._range = prefix_range(prefix)
         self._revision = revision
         self._batches: deque[WatchEventBatch] = deque()
@@ -115,7 +115,7 @@ class EtcdWatch(AsyncIterator[WatchEventBatch]):
         if self._reading is None:
             self._reading = asyncio.ensure_future(self._call.read())  # noqa: TID251 - its result is read
         reading = self._reading
-        await asyncio.wait([reading], timeout=QUIET_S)
+        await asyncio.wait([reading], timeout=self._quiet_s)
         try:
             if not reading.done():
                 await self._request_progress(reading)

@@ -74,7 +74,7 @@ def open_store(
     one, and the etcd belongs to the node's own cluster, the client keeps its leases from expiring merely
     because the machine is overloaded.
     """
-    store = EtcdStore(endpoints, credentials=credentials)
+    store = EtcdStore(endpoints, credentials=credentials, idle_pause_s=config.idle_pause_s)
     block = config.underlay_address.rpartition(".")[0]
     if supervisor and all(endpoint.startswith(f"{block}.") for endpoint in endpoints):
         return StallTolerantLeaseStore(
