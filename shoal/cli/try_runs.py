@@ -22,14 +22,19 @@ from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.compose import ComposeProgressLogger, project_env_var_assignments, read_model
 from shoal.cluster.testbed.compose_files import find_compose_files, locate_project
 from shoal.cluster.testbed.stages import require_published_ports_free, run_experiments_on_live_cluster
+from shoal.cluster.testbed.tests_service import refuse_compose_command, with_tests_service
 from shoal.masking.known import REFERENCE, known_secrets
 from shoal.report.experiment_formats import as_json, as_junit
-from shoal.report.experiment_table import format_duration, try_report_lines
+from shoal.report.try_summary import finding_headline, format_duration, try_report_lines
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.planner.layout import scenario_for_compose_project
-from shoal.scenario.planner.planner import FaultExperimentRunner, TryCommandOptions
-from shoal.scenario.results.experiments import ExperimentResultRow
+from shoal.scenario.planner.options import TryCommandOptions
+from shoal.scenario.planner.planner import FaultExperimentRunner
+from shoal.scenario.planner.replay import scenario_of_finding
+from shoal.scenario.results.experiments import ExperimentResultRow, TryCommandResult
+from shoal.scenario.results.try_findings import TryFinding
 from shoal.scenario.schema.model import is_local_exec_step
+from shoal.scenario.schema.saved_finding import ANY_FAILURE, FINDING_KINDS, OUTAGE_S_MAX, SavedFinding
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.web.try_page import try_report_html
 
@@ -42,6 +47,7 @@ class ExperimentProgressPrinter:
 
     def __init__(self) -> None:
         self._running = ""
+        self._position = ""
 
     def show_progress(self, text: str) -> None:
         set_status_line("")
@@ -49,12 +55,16 @@ class ExperimentProgressPrinter:
         set_status_line(self._running)
 
     def on_experiment_started(self, name: str, number: int, count: int, left_s: float) -> None:
-        self._running = f"[{number}/{count}, about {format_duration(max(10, round(left_s, -1)))} left] {name}"
+        self._position = f"[{number}/{count}, about {format_duration(max(10, round(left_s, -1)))} left]"
+        self._running = f"{self._position} {name}"
         set_status_line(self._running)
 
     def on_experiment_finished(self, row: ExperimentResultRow) -> None:
-        ended, self._running = self._running, ""
-        self.show_progress(f"{ended}: {row.effect}")
+        self._running = ""
+        self.show_progress(f"{self._position} {row.name}: {row.effect}")
+
+    def on_finding(self, finding: TryFinding) -> None:
+        self.show_progress(finding_headline(finding))
 
 
 def create_experiment_planner(
@@ -67,8 +77,8 @@ def create_experiment_planner(
     _check_options(given, options)
     progress = ExperimentProgressPrinter()
     files, output = find_compose_files(given), ComposeProgressLogger(progress.show_progress)
-    model = read_model(files, output.warn_once)
-    scenario = replace(scenario_for_compose_project(model, files), settings=settings)
+    model, idle = with_tests_service(read_model(files, output.warn_once), options.tester, options.command)
+    scenario = replace(scenario_for_compose_project(model, files), settings=settings, idle=idle)
     project = DeployableComposeProject.from_compose_model(model, scenario)
     started = [name for name in project.services_in_dependency_order if project.hosts_of(name)]
     for name in (*options.services, options.tester):
@@ -81,9 +91,9 @@ def create_experiment_planner(
         _, reason = problem
         raise Unsupported(f"this project cannot be tried: {reason}")
     planner = FaultExperimentRunner(scenario, project, options, progress)
-    planner.add_notes(*project.multi_host_notes(scenario))
+    planner.ledger.add_notes(*project.multi_host_notes(scenario))
     if options.command and not options.tester:
-        require_published_ports_free(project, planner.add_notes)
+        require_published_ports_free(project, planner.ledger.add_notes)
     progress.show_progress(f"Trying {', '.join(map(os.path.relpath, locate_project(files).compose_files))}")
     return planner, output
 
@@ -92,14 +102,24 @@ def _check_options(files: Sequence[Path], options: TryCommandOptions) -> None:
     for file in files:
         if shutil.which(file) and not (file.is_dir() or file.suffix in (".yaml", ".yml", ".json")):
             raise Unsupported(f"{file} is a program, not a Compose file: write -- before your command")
-    if options.tester and not options.command:
-        raise Unsupported("--in needs a command: write it after --")
+    if not options.tester:
+        refuse_compose_command(options.command)
     if options.command and not options.tester and not shutil.which(options.command[0]):
         raise Unsupported(
             f'this machine has no program "{options.command[0]}": for a line of shell, write -- sh -c LINE'
         )
     if min(options.settle_s, options.budget_s) <= 0:
         raise Unsupported("--settle and --budget are longer than 0s")
+    if not 0 < options.outage_s <= OUTAGE_S_MAX:
+        raise Unsupported(f"--outage is longer than 0s, and at most {OUTAGE_S_MAX:g}s")
+    if options.test_report and not (options.command or options.tester):
+        raise Unsupported("--test-report needs tests: write their command after --")
+    for accepted in options.accepted:
+        kind, _, subject = accepted.partition(":")
+        if kind not in FINDING_KINDS or not subject:
+            raise Unsupported(
+                f'"{accepted}" is no id of a finding: copy one from the output, such as crash:web'
+            )
 
 
 @dataclass(slots=True)
@@ -119,16 +139,20 @@ class TryRunner:
         try:
             run_experiments_on_live_cluster(planner, self.output, ClusterStartProgress().show_ready_count)
         except (ClusterError, Unsupported) as error:
-            if isinstance(error, Unsupported) and not planner.result.rows:
+            if isinstance(error, Unsupported) and not planner.ledger.result.rows:
                 raise
-            planner.result = replace(planner.result, stopped=f"Shoal could not go on: {error}")
+            planner.ledger.update(stopped=f"Shoal could not go on: {error}")
 
     def report(self, *, is_interrupted: bool) -> Report:
-        """Save a scenario for each failed experiment, and return the report of the experiments so far."""
-        rows = tuple(self._save_scenario(row) if row.is_bad else row for row in self.planner.result.rows)
-        result = replace(self.planner.result, rows=rows)
+        """Save a scenario for each finding, and return the report of the experiments so far."""
+        set_status_line("")
+        ledger = self.planner.ledger
         if is_interrupted:
-            result = replace(result, stopped="it was interrupted")
+            ledger.update(stopped="it was interrupted")
+        for accepted in self.planner.options.accepted:
+            if not (ledger.knows(accepted) or ledger.result.stopped):
+                ledger.add_notes(f"{accepted} is accepted, but this run has not found it")
+        result = self._with_saved_scenarios(ledger.result)
         again = " ".join([*self._assignments, suggested_command(known_secrets.shell_command(sys.argv[1:]))])
         *lines, last_line = try_report_lines(result)
         return Report(
@@ -140,18 +164,36 @@ class TryRunner:
             html=lambda: try_report_html(result, again),
         )
 
-    def _save_scenario(self, row: ExperimentResultRow) -> ExperimentResultRow:
-        """Save the scenario that reproduces a row, and return the row with its path and its command.
+    def _with_saved_scenarios(self, result: TryCommandResult) -> TryCommandResult:
+        files = {}
+        for found in result.findings:
+            experiments = self.planner.ledger.reproductions[found.id]
+            saved = SavedFinding(kind=found.kind, service=found.service, experiments=experiments)
+            files[found.id] = self._save_scenario(saved, found.id)
+        failing = {found.id for found in result.findings if found.fails_run}
+        rows = []
+        for row in result.rows:
+            file = next((files[name] for name in row.findings if name in failing), None)
+            if row.is_bad and file is None:
+                saved = SavedFinding(kind=ANY_FAILURE, service=row.service, experiments=(row.name,))
+                file = self._save_scenario(saved, row.name)
+            rows.append(replace(row, **(file or {})))
+        findings = tuple(replace(found, **files[found.id]) for found in result.findings)
+        return replace(result, rows=tuple(rows), findings=findings)
 
-        The row stays unchanged if the file cannot be written.
-        """
-        words = re.findall(r"[\w.-]+", row.name.partition(" (")[0].replace("->", "to"))
-        scenario, file = self.planner.scenarios[row.name], self.scenario_folder / f"{'-'.join(words)}.yaml"
+    def _save_scenario(self, finding: SavedFinding, name: str) -> dict[str, str]:
+        """Save the scenario of a finding, and return the fields `scenario` and `again` if that has worked."""
+        planner, tester = self.planner, self.planner.options.tester
+        container = next(iter(planner.project.containers_of(tester))) if tester else ""
+        title = f"{planner.scenario.title}, {name}"
+        scenario = scenario_of_finding(planner.scenario, planner.options, finding, title, container)
+        words = re.findall(r"[\w.-]+", name.replace("->", "to"))
+        file = self.scenario_folder / f"{'-'.join(words)}.yaml"
         text = self.writer.save_scenario(scenario, file, is_compact=True)
         if text is None:
-            return row
+            return {}
         referenced = os.environ.keys() & {reference["name"] for reference in REFERENCE.finditer(text)}
         assignments = sorted({*self._assignments, *map(known_secrets.shell_assignment, referenced)})
         allowance = " --allow-local" if any(map(is_local_exec_step, scenario.timeline)) else ""
         play = suggested_command(f"play {shlex.quote(str(file))}{allowance}")
-        return replace(row, scenario=str(file), again=" ".join([*assignments, play]))
+        return {"scenario": str(file), "again": " ".join([*assignments, play])}

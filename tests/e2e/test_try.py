@@ -1,7 +1,8 @@
-"""`shoal try` with real programs: a proxy that resolves its backend once, and a worker that loses a job."""
+"""`shoal try` with real programs: the example shop, a proxy, and a worker that loses a job."""
 
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -16,7 +17,8 @@ from tests.support.waiting import TIMEOUT_S
 
 pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.usefixtures("crun")]
 
-ATTEMPTS = 4
+SHOP = Path(__file__).parents[2] / "examples/buggy-shop"
+ATTEMPTS = 2
 """A run that a busy machine leaves undecided is repeated."""
 PROJECT = """
 services:
@@ -70,17 +72,14 @@ class User:
         return process.returncode, output
 
     def rows_until(self, last, *words):
-        """Interrupt `shoal try` after an experiment, and return its rows by fault.
-
-        After a bad row, the signal comes while the project is removed for a fresh start.
-        """
-        with self.start("try", "--json", "--settle", "3s", *words) as process:
+        """Interrupt `shoal try` after an experiment, and return its rows by fault."""
+        with self.start("try", "--json", "--settle", "3s", "--outage", "4s", *words) as process:
             next(line for line in process.stderr if f"] {last}: " in line)
             time.sleep(0.2)
             process.send_signal(signal.SIGTERM)
             result = json.loads(process.communicate(timeout=TIMEOUT_S)[0])
         assert (process.returncode, result["stopped"]) == (130, "it was interrupted")
-        assert any(name.endswith(": lose host") for name in result["left_out"])
+        assert result["left_out"]
         assert list((self.folder / "home").glob("*play*/")) == []
         return {row["fault"]: row for row in result["rows"]}
 
@@ -92,19 +91,33 @@ def user():
 
 
 @pytest.mark.timeout(900)
-def test_all_experiments_run_to_the_end(user):
+def test_the_four_bugs_of_the_shop_are_found(user, monkeypatch):
+    (user.folder / "compose.override.yaml").unlink()
+    shutil.copytree(SHOP, user.folder, dirs_exist_ok=True)
+    monkeypatch.setenv("SHOP_PORT", str(user.port))
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    options = "--json", "--settle", "8s", "--outage", "6s", "--accept", "stale-address:proxy:web"
     for _ in range(ATTEMPTS):
-        with user.start("try", "--json", "--settle", "3s", "--service", "web", "--", *user.tests) as process:
+        with user.start("try", *options, "--", sys.executable, "-m", "pytest", "tests") as process:
             output, progress = process.communicate()
         if "less load" not in output:
             break
     assert process.returncode == 1, progress
     result = json.loads(output)
     assert (result["verdict"], result["stopped"], result["left_out"]) == ("failed", "", [])
-    effects = {row["fault"]: row["effect"] for row in result["rows"]}
-    assert {"freeze", "kill", "lose host", "drop everything", "lose replies"} <= effects.keys()
-    assert (effects["new address"], effects["reset connections"]) == ("stays broken", "fails meanwhile")
+    findings = {found["id"]: found for found in result["findings"] if found["kind"] != "dropped-at-shutdown"}
+    assert {name: (found["severity"], found["fails_run"]) for name, found in findings.items()} == {
+        "unsafe-retry:web:redis:EVAL": ("error", True),
+        "stays-broken:worker:redis": ("error", True),
+        "stale-address:proxy:web": ("error", False),
+        "no-timeout:web:redis": ("warning", False),
+    }, progress
+    calls = {call["kind"]: call for call in result["calls"]}
+    assert (calls["EVAL"]["retries"], calls["INCR"]["is_optional"]) == (2, True)
     assert list((user.folder / "home").glob("*play*/")) == []
+    monkeypatch.setenv("RETRY", "fixed")
+    code, output = user.run("play", findings["unsafe-retry:web:redis:EVAL"]["scenario"], "--allow-local")
+    assert code == 0, output
 
 
 def test_a_bad_row_is_found_and_played_again(user):
@@ -114,7 +127,7 @@ def test_a_bad_row_is_found_and_played_again(user):
         if "less load" not in str(rows):
             break
     bad = rows["new address"]
-    assert (rows["freeze"]["effect"], rows["kill"]["is_bad"]) == ("hangs meanwhile", False)
+    assert (rows["kill"]["effect"], rows["kill"]["is_bad"]) == ("fails meanwhile", False)
     assert (bad["effect"], "502" in bad["output"]) == ("stays broken", True)
     assert "Connection refused" in str(bad["new_lines"])
     assert 'failures="1"' in (user.folder / "try.xml").read_text()
@@ -124,7 +137,7 @@ def test_a_bad_row_is_found_and_played_again(user):
         code, output = user.run("play", bad["scenario"], "--allow-local")
         if "less load" not in output:
             break
-    assert (code, "returned error: 502" in output) == (1, True), output
+    assert (code, "proxy does not follow web to a new address" in output) == (1, True), output
 
 
 @pytest.mark.parametrize(
@@ -161,7 +174,7 @@ def test_a_failover_does_not_hide_a_backend_that_is_lost(user):
 
 @pytest.mark.parametrize("words", [(), ("--in", "proxy", "--", "timeout", "2", "wget", "-qO-", "web")])
 def test_probes_and_tests_in_a_service(user, words):
-    assert user.rows_until("web: freeze", *words)["freeze"]["effect"] == "hangs meanwhile"
+    assert user.rows_until("web: kill", *words)["kill"]["effect"] == "fails meanwhile"
 
 
 @pytest.mark.parametrize(
@@ -180,6 +193,8 @@ def test_wrong_input_is_refused_before_anything_starts(user):
             "--service db": 'no service "db"',
             "compose.yaml curl": "write -- before",
             "--report compose.yaml": "would overwrite compose.yaml",
+            "--accept web": "is no id of a finding",
+            "--outage 0s": "--outage is longer",
             "-- no-such-program": "has no program",
         }.items():
             code, output = user.run("try", *words.split())

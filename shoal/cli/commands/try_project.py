@@ -24,7 +24,7 @@ class _CommandWithTestArguments(click.Command):
 
 @click.command("try", cls=_CommandWithTestArguments)
 @click.argument("files", nargs=-1, type=click.Path(path_type=Path), metavar="[FILE]... [-- COMMAND...]")
-@click.option("--in", "tester", default="", metavar="SERVICE", help="Run the command in this service.")
+@click.option("--in", "tester", default="", metavar="SERVICE", help="Run the tests in this service.")
 @click.option(
     "--service",
     "services",
@@ -34,10 +34,31 @@ class _CommandWithTestArguments(click.Command):
 )
 @click.option(
     "--fail-on",
-    type=click.Choice(["broken", "hangs", "fails"]),
+    type=click.Choice(["broken", "warnings", "hangs", "fails"]),
     default="broken",
     show_default=True,
-    help="Fail the run if an experiment has this result or a worse result.",
+    help="What fails the run besides errors: nothing, any warning, a missing timeout, or any failed test.",
+)
+@click.option(
+    "--accept",
+    "accepted",
+    multiple=True,
+    metavar="ID",
+    help="Do not fail the run for this known finding. Can be repeated.",
+)
+@click.option(
+    "--test-report",
+    default="",
+    metavar="PATH",
+    help="The JUnit file or folder that your tests write, if the command does not name it.",
+)
+@click.option(
+    "--outage",
+    "outage_s",
+    type=SPAN,
+    default="60s",
+    show_default=True,
+    help="The length of a long outage, and the longest timeout that counts as one.",
 )
 @click.option(
     "--settle",
@@ -61,10 +82,10 @@ class _CommandWithTestArguments(click.Command):
     default="shoal-try",
     show_default=True,
     metavar="FOLDER",
-    help="Folder for the scenarios that reproduce failed experiments.",
+    help="Folder for the scenarios that check each finding again.",
 )
 @python_interpreter_option
-@click.option("--report", type=FILE, help="Write the call graph and the table of results as HTML.")
+@click.option("--report", type=FILE, help="Write the findings and the table of all experiments as HTML.")
 @junit_option
 @json_option
 def command(
@@ -82,14 +103,15 @@ def command(
     \b
     shoal try compose.yaml -- pytest tests/    tests on this machine
     shoal try --in tests -- npm test           tests in a service
+    shoal try --in tests                       a service that runs the tests once
     shoal try                                  only health checks and HTTP ports
-    shoal try --service db --fail-on hangs -- ./smoke.sh
+    shoal try --service db --fail-on warnings -- ./smoke.sh
 
-    Shoal learns which services call each other, breaks each service and each link in turn, and runs COMMAND
-    during and after each fault. Exit code 0: passed; 1: failed; 2: invalid input; 3: undecided.
+    Shoal reads the calls between the services, breaks services and single calls while COMMAND runs, and
+    reports what control experiments confirm. Exit code 0: passed; 1: failed; 2: invalid input; 3: undecided.
     """
     from shoal.cli.try_runs import TryRunner, create_experiment_planner
-    from shoal.scenario.planner.planner import TryCommandOptions
+    from shoal.scenario.planner.options import TryCommandOptions
     from shoal.scenario.worlds.testbed import Unsupported
 
     for option, file in (("--report", report), ("--junit", junit)):

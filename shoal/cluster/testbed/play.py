@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterator, Mapping
-from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import AbstractAsyncContextManager, nullcontext
 from typing import Any
 
 from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
-from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner, Log, read_model
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.refusals import (
@@ -18,14 +16,14 @@ from shoal.cluster.testbed.refusals import (
     check_scenario_is_playable,
     refuse_local_commands,
 )
+from shoal.cluster.testbed.saved_findings import play_finding
+from shoal.cluster.testbed.temporary import temporary_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.scenario.compose.networks import address_pool_settings
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.faults.chaos import generate_scenario_for_seed
 from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.play.timeline import TimelinePlayer
 from shoal.scenario.results.result import Result
-from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import measures_throughput
 from shoal.scenario.schema.variables import variable_values_for_seed
@@ -62,6 +60,8 @@ def play(
         check_cluster_fits_scenario(scenario, name)
     if not allow_local:
         refuse_local_commands(scenario)
+    if scenario.finding is not None:
+        return play_finding(scenario, scenario.finding, emit, progress, log)
     scenario = generate_scenario_for_seed(
         scenario, seed
     )  # after the check, so that a refusal does not depend on the seed
@@ -97,35 +97,6 @@ def play(
         if finished is not None and on_interrupt is not None:  # the signal came after the timeline
             on_interrupt(finished)
         raise
-
-
-@contextmanager
-def temporary_cluster(
-    scenario: Scenario,
-    progress: lifecycle.Progress,
-    model: Mapping[str, Any] | None = None,
-    etcd_members: int = 0,
-) -> Iterator[str]:
-    """Start a temporary live cluster configured for the scenario, yield its name, and stop it afterwards."""
-    name = reserve_temporary_cluster_name("play")
-    options = ClusterOptions(
-        name=name,
-        nodes=scenario.nodes,
-        settings=address_pool_settings(model or {}) | scenario.settings,
-        etcd_members=etcd_members or required_etcd_member_count(scenario),
-        temporary=True,
-        broker="",  # nobody subscribes to it, and it takes a second of processor time to start
-    )
-    lifecycle.start(options, progress)
-    try:
-        yield name
-    finally:
-        lifecycle.stop(name)
-
-
-def required_etcd_member_count(scenario: Scenario) -> int:
-    """Return how many members the store of a scenario's cluster needs."""
-    return 3 if any(isinstance(step, StoreMemberLostStep) for step in scenario.timeline) else 1
 
 
 async def _open_testbed_and_play(

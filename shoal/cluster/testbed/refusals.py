@@ -28,6 +28,7 @@ def check_scenario_is_playable(scenario: model.Scenario, *, is_guest: bool = Fal
         advice = {
             EngineFeature.MANY_NODES: f": {simulated} plays it in a simulation, if it has no real programs",
             EngineFeature.LOCAL: f': use "{suggested_command("play --allow-local")}"',
+            EngineFeature.FINDING: f': use "{suggested_command("play")}"',
             EngineFeature.CLOCKS: f", except with {simulated}. {CLOCK_ADVICE}",
         }
         raise _unplayable_error(missing[0].reason + advice.get(missing[0].feature, f", or use {simulated}"))
@@ -70,6 +71,8 @@ def check_cluster_fits_scenario(scenario: model.Scenario, cluster: str) -> None:
         raise _unplayable_error(
             f'it replaces the ingress network of cluster "{cluster}". Without --name, Shoal starts a new one'
         )
+    if scenario.finding:
+        raise _unplayable_error("the experiments of a finding need a cluster of their own: leave out --name")
     if scenario.settings:
         raise _unplayable_error(
             f'it changes settings, but cluster "{cluster}" is running. Without --name, Shoal starts a new one'

@@ -8,27 +8,29 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from functools import partial
 
+from msgspec.structs import replace
+
 from shoal.cluster import lifecycle
+from shoal.cluster.testbed.call_follower import CallFollower
 from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner
 from shoal.cluster.testbed.interrupts import run_until_interrupt
-from shoal.cluster.testbed.packet_observers import ClusterPacketMonitor
-from shoal.cluster.testbed.play import temporary_cluster
+from shoal.cluster.testbed.temporary import temporary_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.node.model.capture import CapturedFrames, CaptureFilter
+from shoal.cluster.testbed.tests_service import start_with_tests_service
 from shoal.scenario.compose.names import CLIENT, NAME
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.docker.set_up import set_up
-from shoal.scenario.observers.calls import FRAME_BYTES, ServiceCallTracker
-from shoal.scenario.observers.invariant_runner import SPARSE_INTERVAL_S
 from shoal.scenario.planner.layout import published_ports
 from shoal.scenario.planner.planner import FaultExperimentRunner
 from shoal.scenario.planner.stage import ExperimentsStopped, ProjectUnderTest
+from shoal.scenario.planner.start_logs import describe_containers
 from shoal.scenario.play.run import Run
 from shoal.scenario.results.experiments import TESTS
+from shoal.scenario.worlds.call_log import CallLog
 from shoal.scenario.worlds.testbed import StepFailed, Unsupported
 
-LINES_MAX = 30
-"""How many log lines of a project that does not start are shown."""
+IDLE_PAUSE_S = 15
+"""The interval of the cluster's own routine work. Most of a run is spent waiting."""
 
 
 def run_experiments_on_live_cluster(
@@ -38,7 +40,10 @@ def run_experiments_on_live_cluster(
 
     Raises Unsupported, ClusterError and KeyboardInterrupt.
     """
-    with temporary_cluster(planner.scenario, progress, planner.project.model) as cluster:
+    settings = {"idle_pause_s": str(IDLE_PAUSE_S)} | planner.scenario.settings
+    with temporary_cluster(
+        replace(planner.scenario, settings=settings), progress, planner.project.model
+    ) as cluster:
         run_until_interrupt(planner.run(partial(_deploy_project_for_experiments, cluster, planner, output)))
 
 
@@ -70,38 +75,33 @@ async def _deploy_project_for_experiments(
 
     Raises ExperimentsStopped if the project does not start.
     """
-    project, calls = planner.project, ServiceCallTracker()
-    scenario, is_first = (
-        project.add_networks_and_client_container(planner.scenario),
-        not planner.result.graph.services,
-    )
+    project, is_first = planner.project, not planner.ledger.result.graph.services
+    scenario = project.add_networks_and_client_container(planner.scenario)
+    calls = CallLog(_services_by_container(project), TESTS)
     async with LiveTestbed(cluster, observes=False, is_new=is_first, times_output=False) as testbed:
-        running = ComposeProjectRunner(
-            project, testbed, output.log if is_first else lambda _: None, output.warn_once
-        )
+        log = output.log if is_first else lambda _: None
+        running = ComposeProjectRunner(project, testbed, log, output.warn_once, builds=is_first)
         testbed.undo_first.append(running.compose_down)
         testbed.is_disposable = True
-        run, observers = Run(scenario, testbed), ClusterPacketMonitor(testbed)
-        run.executor.allow_local_commands()  # the user gave the command on the command line
+        run, follower = Run(scenario, testbed), CallFollower(testbed, calls)
+        run.executor.allow_local_commands()  # by the command line of `try`, or by `play --allow-local`
         try:
-            # Pools connect while the project starts.
-            await observers.capture_matching_frames(
-                CaptureFilter(frame_bytes_max=FRAME_BYTES),
-                partial(_record_service_calls, calls, _services_by_container(project), testbed),
-            )
+            await follower.start()  # pools connect while the project starts
+            start = partial(start_with_tests_service, running, planner.options.tester if is_first else "")
             try:
-                await set_up(scenario, testbed, run.docker, running.build_and_start_services)
+                await set_up(scenario, testbed, run.docker, start)
             except StepFailed as error:
-                lines = (await testbed.read_container_output()).lines[-LINES_MAX:]
-                printed = "\n".join(f"{line.who}  {line.what}" for line in lines)
-                raise ExperimentsStopped(f"the project does not start: {error}", printed) from None
+                logs = await describe_containers(run)
+                raise ExperimentsStopped(f"the project does not start: {error}", logs=logs) from None
+            planner.project = running.project
+            planner.scenario = replace(planner.scenario, idle=running.project.idle)
             await run.recovery.wait_for_propagation()
             calls.reset_time_origin(testbed.now())
             testbed.start_scenario_clock()
-            await run.start_observers_and_traffic(snapshot_every_s=SPARSE_INTERVAL_S)
-            yield ProjectUnderTest(run, calls)
+            await run.start_observers_and_traffic(snapshot_every_s=IDLE_PAUSE_S, records_outages=False)
+            yield ProjectUnderTest(run, calls, planner.options)
         finally:
-            await observers.close()
+            await follower.close()
             await run.tasks.close()
 
 
@@ -115,16 +115,3 @@ def _services_by_container(project: DeployableComposeProject) -> dict[str, str]:
         for number, name in enumerate(project.containers_of(service), start=1):
             services[name] = services[f"{NAME}-{service}-{number}"] = service
     return services
-
-
-def _record_service_calls(
-    calls: ServiceCallTracker, services: dict[str, str], testbed: LiveTestbed, caught: CapturedFrames
-) -> None:
-    calls.is_complete &= not caught.left_out
-    for at, point, _, frame in caught.iter_frames():
-        if point.stage in ("transmit", "deliver") and (
-            service := services.get(point.interface.partition(" ")[0])
-        ):
-            calls.observe_frame(
-                testbed.seconds_since_scenario_start(at), service, frame, is_outgoing=point.is_outgoing
-            )

@@ -17,7 +17,7 @@ from typing import TypeVar
 from shoal.cluster import lifecycle
 from shoal.cluster.connections import connect_store
 from shoal.cluster.engine_client import TIMED_OUT, EngineApiError, EngineClient
-from shoal.cluster.live import node_processes
+from shoal.cluster.live import idle_nodes, node_processes
 from shoal.cluster.record import (
     ClusterError,
     ClusterTimedOut,
@@ -26,6 +26,7 @@ from shoal.cluster.record import (
     require_running_cluster,
 )
 from shoal.cluster.testbed import attached, store_members
+from shoal.cluster.testbed.call_follower import CallFollower
 from shoal.cluster.testbed.crash_logs import NodeCrashLogScanner
 from shoal.cluster.testbed.disks import LiveDiskFaultInjector
 from shoal.cluster.testbed.injected_faults import NodeFaultTracker
@@ -102,6 +103,7 @@ class LiveTestbed:
         self._unfinished: list[str] = []
         """The nodes killed with unfinished syncs, until ``collect_new_node_crashes`` reports them."""
         self._lost_members = False
+        self.is_node_idle = idle_nodes.IdleNodeCheck(self.read_node_entry)
         self._one_by_one = ThreadPoolExecutor(max_workers=1)
         self._output = LiveOutputCollector(self.configs, self.read_node_entry, is_timed=times_output)
         folders = {node: config.directory for node, config in self.configs.items()}
@@ -118,7 +120,7 @@ class LiveTestbed:
         self._threads = ThreadPoolExecutor(REQUESTS_MAX)
         self.crash_logs = NodeCrashLogScanner(cluster, is_new=is_new)
         self._keeps, self._follows, self._observes = keeps, follows, observes
-        self._observers = ClusterPacketMonitor(self)
+        self._observers, self._calls = ClusterPacketMonitor(self), CallFollower(self, None)
         self._changes = UndoableApiClient(self._send_api_request)
         self.project = ""
         """The Compose project whose new containers belong to this run."""
@@ -372,11 +374,11 @@ class LiveTestbed:
         busy = "{} lost its power before it had finished all syncs: run it again, with less load"
         unfinished = Verdict(undecided=tuple(map(busy.format, self._unfinished)))
         self._unfinished.clear()
-        return (
-            self.crash_logs.verdict_for_new_crashes(self._start)
-            + self._disks.collect_fuse_server_crashes()
-            + unfinished
-        )
+        crashes = self.crash_logs.verdict_for_new_crashes(self._start)
+        return crashes + self._disks.collect_fuse_server_crashes() + unfinished
+
+    async def follow_calls(self) -> None:
+        await self._calls.start()
 
     def register_observer(self, observer: TestbedObserver, *, closely: bool) -> None:
         """Start passing captured packets to ``observer``, if ``closely`` is true and capturing is enabled.
@@ -414,12 +416,9 @@ class LiveTestbed:
         try:
             self._output.close()
             await self._observers.close()
-            steps = (
-                ()
-                if self._keeps
-                else (self.undo_all_faults, *self.undo_first, self._changes.undo_all_changes)
-            )
-            problems = [problem for step in steps for problem in await step()]
+            await self._calls.close()
+            steps = (self.undo_all_faults, *self.undo_first, self._changes.undo_all_changes)
+            problems = [] if self._keeps else [problem for step in steps for problem in await step()]
             await wait_until_nodes_catch_up(self.take_swarm_snapshot)
             return problems
         finally:

@@ -2,121 +2,176 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import math
+from collections import Counter
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from shoal.machine import timeouts
-from shoal.scenario.planner.stage import ExperimentsStopped, ProjectUnderTest, Tests, UserTestsResult
+from shoal.node.chaos.durations import span
+from shoal.scenario.planner.evidence.graph import call_graph_edges, calls_at_start
+from shoal.scenario.planner.evidence.jobs import Mark, Message, job_marks, messages_of
+from shoal.scenario.planner.evidence.runs import Link, UserTestsResult, is_troubled
+from shoal.scenario.planner.evidence.usual import UsualCalls
+from shoal.scenario.planner.options import START_FACTOR, TryCommandOptions
+from shoal.scenario.planner.stage import ExperimentsStopped, ProjectUnderTest, Tests
+from shoal.scenario.planner.start_logs import describe_containers
 from shoal.scenario.results.experiments import TESTS, CallGraphEdge
 from shoal.scenario.results.output_excerpt import mask_numbers_and_ids
 
-RUNS_MIN = 3
+RUNS_MIN = 2
+"""How many runs follow the first pass, which does not count because it fills caches and pools."""
 WATCHED_S = 3.0
 """Quick tests are repeated for this time, so that the calls of a worker that polls are seen, too."""
 RUN_S_MAX = 600.0
-PAUSE_S = 0.3
-"""The time between two runs of the tests. The frames of the first have arrived by then."""
-GAVE_UP_S = 1.0
-"""A client that closes a connection after so long without a reply has timed out."""
+PAUSE_S, PAUSE_S_MAX = 0.2, 2.0
+"""The time between two runs of the tests. It grows while they fail."""
+NOTICE_S = 15.0
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, kw_only=True)
 class FaultFreeBaseline:
     """The application's normal behaviour, measured by running the user's tests without any fault."""
 
     tests: Tests
+    usual: UsualCalls
     took_s: float
     """The duration of the longest test run."""
-    start_s: dict[str, float]
-    """For each container, the time from its start until the tests passed."""
     links: tuple[CallGraphEdge, ...]
-    log_forms: set[str]
-    jobs: set[str]
+    start_s: dict[str, float] = field(default_factory=dict)
+    """For each container, the time from its start until the tests passed."""
+    connects_after_s: dict[Link, float] = field(default_factory=dict)
+    """For each link that a caller uses as it starts, the time from that start to the first call."""
+    log_forms: set[str] = field(default_factory=set)
+    jobs: set[str] = field(default_factory=set)
     """The containers that have ended."""
-    waiting_callers: tuple[str, ...]
-    """The callers whose unanswered requests indicate a hang. Empty if that happens without faults, too."""
-    workers: dict[str, frozenset[int]] = field(default_factory=dict)
-    """The services that take jobs, each with the sizes of the messages that it receives without a job."""
+    unhealthy: set[str] = field(default_factory=set)
+    """The containers that have a health check, and have not passed it."""
+    marks: dict[str, Counter[Mark]] = field(default_factory=dict)
+    """For each service that works in the background, the marks of its jobs in one run."""
+    idle: dict[str, list[Message]] = field(default_factory=dict)
+    """The messages of those services while no tests run."""
+    workers: tuple[str, ...] = ()
+    """The services that nobody calls, and that take jobs while the tests run."""
 
 
-async def wait_until_tests_pass(stage: ProjectUnderTest, tests: Tests, within_s: float) -> UserTestsResult:
+def pause_after(failures: int) -> float:
+    """Return the seconds to wait before the tests run again, after they have failed so many times."""
+    return min(PAUSE_S_MAX, PAUSE_S * failures)
+
+
+async def wait_until_tests_pass(
+    stage: ProjectUnderTest, tests: Tests, options: TryCommandOptions, say: Callable[[str], None]
+) -> UserTestsResult:
     """Repeat the tests until they pass, since services may start slowly. Raises ExperimentsStopped."""
-    deadline, may_repeat = timeouts.Deadline(within_s), True
-    while (attempt := await stage.run_tests(tests, RUN_S_MAX)).problem:
-        if not may_repeat or attempt.ended - attempt.began >= RUN_S_MAX:
-            raise ExperimentsStopped(f"the tests fail without a fault: {attempt.problem}", attempt.output)
-        may_repeat = not deadline.is_over()
-        await stage.sleep(PAUSE_S)
-    return attempt
+    began = shown = stage.now()
+    failures = 0
+    while True:
+        attempt = await stage.run_tests(tests, RUN_S_MAX)
+        is_over = attempt.began >= began + options.start_limit_s or attempt.ended - attempt.began >= RUN_S_MAX
+        if not attempt.problem and (is_over or not _is_turned_away(stage, attempt)):
+            return attempt
+        if is_over:
+            raise ExperimentsStopped(
+                f"the tests fail without a fault: {attempt.problem}. They got {span(options.start_limit_s)} "
+                f"to pass, which is {START_FACTOR} times --settle",
+                attempt.output,
+                await describe_containers(stage.run),
+            )
+        if stage.now() >= shown + NOTICE_S:
+            shown = stage.now()
+            problem = attempt.problem or "no service has answered them"
+            say(
+                f"The tests do not pass yet ({shown - began:.0f} of {options.start_limit_s:.0f} s): {problem}"
+            )
+        failures += 1
+        await stage.sleep(pause_after(failures))
 
 
-async def require_tests_pass_again(stage: ProjectUnderTest, tests: Tests) -> UserTestsResult:
-    """Run the tests once more without a fault. Raises ExperimentsStopped if they fail."""
-    attempt = await stage.run_tests(tests, RUN_S_MAX)
-    if attempt.problem:
-        raise ExperimentsStopped(
-            "the tests are flaky without a fault, or depend on what their earlier runs have left: "
-            f"they passed, and then failed in run {stage.passes + 1} ({attempt.problem})",
-            attempt.output,
-        )
-    return attempt
+def _is_turned_away(stage: ProjectUnderTest, run: UserTestsResult) -> bool:
+    """Return whether the tests have called in vain. If they pass then, they have skipped themselves."""
+    if run.requests:
+        return all(is_troubled(request) and bool(request.kind) for request in run.requests)
+    attempts = [connection for connection in stage.calls.connections() if connection.opened >= run.began]
+    return bool(attempts) and not any(attempt.is_accepted or attempt.used for attempt in attempts)
 
 
 async def measure_baseline(
-    stage: ProjectUnderTest, tests: Tests, within_s: float, tester: str
+    stage: ProjectUnderTest, tests: Tests, options: TryCommandOptions, say: Callable[[str], None]
 ) -> FaultFreeBaseline:
-    """Run the user's tests several times without faults, and return the application's normal behaviour.
-
-    ``tester`` is the Compose service in which the tests run, if any. Raises ExperimentsStopped.
-    """
-    attempts = [first := await wait_until_tests_pass(stage, tests, within_s)]
-    while len(attempts) < RUNS_MIN or stage.now() < first.ended + WATCHED_S:
-        attempts.append(await require_tests_pass_again(stage, tests))
-        await stage.sleep(PAUSE_S)
+    """Run the user's tests several times without faults. Raises ExperimentsStopped."""
+    first = await wait_until_tests_pass(stage, tests, options, say)
+    runs = await _repeat_tests(stage, tests)
+    if _is_turned_away(stage, runs[-1]):
+        reason = "the tests end without an error, but no service has served them: do they skip themselves?"
+        raise ExperimentsStopped(reason, runs[-1].output, await describe_containers(stage.run))
     if findings := (await stage.run.check_and_build_result()).verdict.findings:
-        raise ExperimentsStopped(f"the project fails without a fault: {findings[0].sentence}")
-    links, printed = (
-        stage.calls.call_graph_edges(first.ended, attempts[-1].began),
-        await stage.run.testbed.read_container_output(),
-    )
-    # The timeouts of a service that also serves others are the application's, and no hangs.
-    callers = (TESTS,) if any(link.callee == tester for link in links) else (TESTS, tester)
-    unanswered = list(stage.calls.unanswered_requests(callers, first.began, stage.now()))
-    workers = await _find_queue_workers(stage, links, tester, first.ended)
+        reason = f"the project fails without a fault: {findings[0].sentence}"
+        raise ExperimentsStopped(reason, logs=await describe_containers(stage.run))
+    usual = UsualCalls([stage.with_calls(run) for run in runs])
+    links = call_graph_edges(stage.calls.connections(), usual)
+    used = [link for link in links if link.is_used]
+    uncalled = {link.caller for link in used} - {link.callee for link in used}
+    in_background = uncalled | {site.link.caller for site in usual.sites if not site.is_awaited}
+    busy, idle = await _watch_background(stage, runs, sorted(in_background - {TESTS, options.tester}))
+    printed = await stage.run.testbed.read_container_output()
+    started = {
+        program.container: program.running_since
+        for program in printed.programs
+        if program.running_since is not None
+    }
+    health = {
+        name: shown["State"].get("Health") for name, shown in (await stage.inspect_containers()).items()
+    }
     return FaultFreeBaseline(
         tests=tests,
-        took_s=max(attempt.ended - attempt.began for attempt in attempts),
-        start_s={
-            program.container: first.began - program.running_since
-            for program in printed.programs
-            if program.running_since is not None
+        usual=usual,
+        took_s=max(run.ended - run.began for run in runs),
+        links=links,
+        start_s={container: max(0.0, first.began - since) for container, since in started.items()},
+        connects_after_s={
+            link: max(0.0, call.began - started.get(call.connection.caller_container, call.began))
+            for link, call in calls_at_start(stage.calls.calls_between(-math.inf)).items()
         },
-        links=tuple(link for link in links if link.is_used or link.caller != TESTS),
         log_forms={mask_numbers_and_ids(line.what) for line in printed.lines},
         jobs=set(await stage.exit_codes()),
-        waiting_callers=() if any(waited_s >= GAVE_UP_S for _, waited_s, _ in unanswered) else callers,
-        workers=workers,
+        unhealthy={name for name, state in health.items() if state and state["Status"] != "healthy"},
+        marks={service: job_marks(busy[service], idle[service]) for service in busy},
+        idle=idle,
+        workers=tuple(
+            service
+            for service in busy
+            if service in uncalled and any(job_marks([period], idle[service]) for period in busy[service])
+        ),
     )
 
 
-async def _find_queue_workers(
-    stage: ProjectUnderTest, links: Sequence[CallGraphEdge], tester: str, since: float
-) -> dict[str, frozenset[int]]:
-    """Detect the queue workers among the services. Map each to the message sizes it receives when idle.
+async def _repeat_tests(stage: ProjectUnderTest, tests: Tests) -> list[UserTestsResult]:
+    runs: list[UserTestsResult] = []
+    until = stage.now() + WATCHED_S
+    while len(runs) < RUNS_MIN or stage.now() < until:
+        runs.append(attempt := await stage.run_tests(tests, RUN_S_MAX))
+        if attempt.problem:
+            raise ExperimentsStopped(
+                "the tests are flaky without a fault, or depend on what their earlier runs have left: "
+                f"they passed, and then failed in run {len(runs) + 1} ({attempt.problem})",
+                attempt.output,
+            )
+        await stage.sleep(PAUSE_S)
+    return runs
 
-    A worker is a service that nobody calls, and that received messages of other sizes while the tests ran
-    (from time ``since`` on). Those messages are taken to be jobs. Comparing sizes works for any protocol,
-    even TLS.
-    """
-    used = [link for link in links if link.is_used]
-    uncalled = {link.caller for link in used} - {link.callee for link in used} - {TESTS, tester}
-    if not uncalled:
-        return {}
-    idle_since = stage.now()
-    await stage.sleep(WATCHED_S)
-    workers = {}
-    for service in sorted(uncalled):
-        idle_sizes = stage.calls.received_message_sizes(service, idle_since)
-        if stage.calls.received_message_sizes(service, since) - idle_sizes:
-            workers[service] = idle_sizes
-    return workers
+
+async def _watch_background(
+    stage: ProjectUnderTest, runs: Sequence[UserTestsResult], services: Sequence[str]
+) -> tuple[dict[str, list[list[Message]]], dict[str, list[Message]]]:
+    """Return the messages of each service in each run, and in a period in which no tests run."""
+    starts = [*(run.began for run in runs), stage.now()]
+    if services:
+        await stage.sleep(WATCHED_S)
+    calls = stage.calls.calls_between(-math.inf)
+    busy = {
+        service: [
+            messages_of(service, calls, run.began, end) for run, end in zip(runs, starts[1:], strict=True)
+        ]
+        for service in services
+    }
+    return busy, {service: messages_of(service, calls, starts[-1], math.inf) for service in services}

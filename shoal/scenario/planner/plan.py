@@ -1,155 +1,230 @@
-"""Chooses the fault experiments of `shoal try` from the graph of calls between Compose services."""
+"""Chooses the experiments of `shoal try` from the calls that the application makes without a fault."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass
-from typing import Any
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass, field
 
-from shoal.node.chaos.faults import PORTS_MAX, Direction, IpProtocol
-from shoal.node.chaos.kinds import Flows, Mode
+from shoal.judge.values import counted
+from shoal.node.model.call_protocols import CallProtocol
 from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.results.experiments import TESTS, CallGraph, CallGraphEdge, ExperimentResultRow
-from shoal.scenario.schema import model
-from shoal.scenario.schema.fault_steps import DelayStep, LoseReplyStep, PartitionStep
-from shoal.scenario.schema.values import Seconds
+from shoal.scenario.planner.baseline import FaultFreeBaseline
+from shoal.scenario.planner.evidence.runs import Link
+from shoal.scenario.planner.evidence.usual import CallSite
+from shoal.scenario.planner.experiment import Experiment, Method
+from shoal.scenario.planner.options import TryCommandOptions
+from shoal.scenario.results.experiments import TESTS, CallGraphEdge
+from shoal.scenario.results.try_findings import NotTested
 
-DELAY_S = 0.3
-"""A slow link adds this time in each direction."""
-WRITES_MAX = 3
-"""For how many kinds of write request on each link an experiment drops the reply."""
-_UNTIMED: dict[str, Any] = {"at": Seconds(), "lasts": Seconds()}
+SITES_MAX = 6
+"""At how many places each kind of write gets its faults."""
+HOLDS_MAX = 12
+"""For how many calls of a link the timeout is measured. In SQL, one read and one write stand for all."""
+WEB = (CallProtocol.HTTP1, CallProtocol.HTTP2, CallProtocol.GRPC)
+SQL = (CallProtocol.POSTGRESQL, CallProtocol.MYSQL)
 
 
-@dataclass(frozen=True, slots=True)
-class Experiment:
-    """A planned fault of a Compose service, or of the connection from ``caller`` to that service.
+@dataclass(slots=True)
+class Plan:
+    """The experiments in the order in which they run, and what they leave out."""
 
-    The start time and duration of ``step`` are filled in when the experiment runs.
-    """
-
-    service: str
-    fault: str
-    step: model.AnyStep
-    caller: str = ""
-    away: tuple[str, ...] = ()
-    """The containers that do not run during the fault."""
-    waits_for_job: bool = False
-    """Whether the fault begins while the tests run, as soon as the service takes a job."""
-
-    @property
-    def blank_result_row(self) -> ExperimentResultRow:
-        """The experiment's row in the results, still without an outcome."""
-        return ExperimentResultRow(
-            service=self.service, caller=self.caller, fault=self.fault, effect="undecided"
-        )
+    experiments: list[Experiment] = field(default_factory=list)
+    not_tested: list[NotTested] = field(default_factory=list)
 
 
 def plan_experiments(
-    project: DeployableComposeProject,
-    graph: CallGraph,
-    *,
-    jobs: Collection[str],
-    chosen: Collection[str],
-    tester: str,
-    workers: Collection[str] = (),
-) -> tuple[list[Experiment], list[str]]:
-    """Return the fault experiments, most called services first, and notes on skipped services and links.
-
-    The last four arguments name services: ``jobs`` are one-off services that have exited, ``chosen`` is the
-    user's selection (empty for all), ``tester`` runs the tests, and ``workers`` consume a queue.
-    """
-    callees = [link.callee for link in graph.links if link.caller != TESTS]
-    services = sorted(graph.services, key=lambda name: -callees.count(name))
-    experiments: list[Experiment] = []
-    notes = []
-    for service in services:
-        if service in jobs:
-            notes.append(f"{service} is a job that has ended, so it gets no faults")
-            continue
-        if service == tester:
-            notes.append(f"{service} runs the tests, so it is never frozen or killed")
-        elif not chosen or service in chosen:
-            experiments += _service_experiments(project, service, is_worker=service in workers)
-            if not _has_dynamic_address(project.services_in_dependency_order[service]):
-                notes.append(f"{service} gets no new address: it has a fixed one, or none of its own")
-            lost_host = _lost_host_experiment(project, service, jobs)
-            if tester in lost_host.away:
-                notes.append(f"{service} keeps its host, because the tests run there")
-            elif all(other.step != lost_host.step for other in experiments):
-                experiments.append(lost_host)
-        for link in graph.links:
-            is_chosen = not chosen or link.caller in chosen or link.callee in chosen
-            if link.callee != service or link.caller in (TESTS, *jobs) or not is_chosen:
-                continue
-            if link.is_used:
-                experiments += _link_experiments(project, link)
-            else:
-                notes.append(f"{link.caller} -> {service} gets no faults: it was idle while the tests ran")
-    return experiments, notes
+    project: DeployableComposeProject, baseline: FaultFreeBaseline, options: TryCommandOptions
+) -> Plan:
+    """Plan the experiments. Each method runs for all services before the next, so a budget cuts depth."""
+    planner = _Planner(project, baseline, options)
+    for service in planner.targets:
+        planner.add_service(service)
+    for link in planner.links:
+        if planner.is_chosen(link):
+            planner.add_link(link)
+    planner.add_groups()
+    order = list(Method)
+    unique = {experiment.name: experiment for experiment in planner.plan.experiments}
+    planner.plan.experiments = sorted(
+        unique.values(),
+        key=lambda experiment: (
+            order.index(experiment.method),
+            experiment.site is not None and not experiment.site.serves_write,
+            planner.is_caller(experiment.service),
+        ),
+    )
+    return planner.plan
 
 
-def _service_experiments(
-    project: DeployableComposeProject, service: str, *, is_worker: bool
-) -> Iterator[Experiment]:
-    names = tuple(project.containers_of(service))
-    yield Experiment(service, "freeze", model.PauseStep(containers=names, **_UNTIMED), away=names)
-    yield Experiment(service, "kill", model.KillStep(containers=names, **_UNTIMED), away=names)
-    if is_worker:
-        step = model.KillStep(containers=names, **_UNTIMED)
-        yield Experiment(service, "kill during a job", step, away=names, waits_for_job=True)
-    if names[1:]:
-        yield Experiment(
-            service, "kill one replica", model.KillStep(container=names[0], **_UNTIMED), away=names[:1]
-        )
-    if _has_dynamic_address(project.services_in_dependency_order[service]):
-        step = model.KillStep(containers=names, new_address=True, **_UNTIMED)
-        yield Experiment(service, "new address", step, away=names)
-
-
-def _has_dynamic_address(service: Mapping[str, Any]) -> bool:
-    return any(not (options or {}).get("ipv4_address") for options in service.get("networks", {}).values())
-
-
-def _lost_host_experiment(
-    project: DeployableComposeProject, service: str, jobs: Collection[str]
-) -> Experiment:
-    host = project.node_of(service)
-    there = [
+def running_services(
+    project: DeployableComposeProject, baseline: FaultFreeBaseline, tester: str
+) -> list[str]:
+    """Return the services that can be restarted: all but the jobs that have ended, and the tests."""
+    return [
         name
         for name in project.services_in_dependency_order
-        if host in project.hosts_of(name) and name not in jobs
+        if name != tester and not baseline.jobs.issuperset(project.containers_of(name))
     ]
-    away = [name for other in there for name, spec in project.containers_of(other).items() if spec.on == host]
-    others = ", ".join(name for name in there if name != service)
-    fault = f"lose host (with {others})" if others else "lose host"
-    return Experiment(service, fault, model.KillStep(node=host, **_UNTIMED), away=tuple(away))
 
 
-def _link_experiments(project: DeployableComposeProject, link: CallGraphEdge) -> Iterator[Experiment]:
-    callers, callees = (tuple(project.containers_of(name)) for name in (link.caller, link.callee))
-    # The ports spare the calls that go the other way.
-    ports = tuple(sorted({*link.ports, *link.udp_ports}))
-    scope = {
-        "containers": callers,
-        "to": callees,
-        "ports": ports if len(ports) <= PORTS_MAX else (),
-        **_UNTIMED,
-    }
+def independent_groups(servers: Iterable[str], links: Sequence[CallGraphEdge]) -> list[tuple[str, ...]]:
+    """Split servers into few groups in which no member calls another, so that each keeps its callers."""
+    pairs = {frozenset((link.caller, link.callee)) for link in links}
+    groups: list[list[str]] = []
+    for server in servers:
+        for group in groups:
+            if not any(frozenset((server, member)) in pairs for member in group):
+                group.append(server)
+                break
+        else:
+            groups.append([server])
+    return [tuple(sorted(group)) for group in groups]
 
-    def experiment(fault: str, step: model.AnyStep) -> Experiment:
-        return Experiment(link.callee, fault, step, caller=link.caller)
 
-    yield experiment("slow", DelayStep(delay=Seconds(DELAY_S), **scope))
-    yield experiment("drop everything", PartitionStep(**scope))
-    if not link.ports:
-        return
-    scope["protocols"] = (IpProtocol.TCP,)
-    # If no connection stays open between two requests, each is reset while it is in use.
-    flows = Flows.ESTABLISHED if link.is_kept_open else Flows.PAYLOAD
-    yield experiment("reset connections", PartitionStep(mode=Mode.REJECT, flows=flows, **scope))
-    yield experiment(
-        "lose replies", PartitionStep(flows=Flows.PAYLOAD, direction=Direction.INCOMING, **scope)
-    )
-    for word in link.writes[:WRITES_MAX]:
-        yield experiment(f"lose reply to {word}", LoseReplyStep(request=word, **scope))
+def is_readable(link: CallGraphEdge) -> bool:
+    """Return whether Shoal can read all calls of a link."""
+    return all(CallProtocol(protocol).is_readable for protocol in link.protocols)
+
+
+class _Planner:
+    def __init__(
+        self, project: DeployableComposeProject, baseline: FaultFreeBaseline, options: TryCommandOptions
+    ) -> None:
+        self._project, self._baseline, self._options = project, baseline, options
+        self._running = running_services(project, baseline, options.tester)
+        self._testers = TESTS, options.tester
+        self.targets = [name for name in self._running if not options.services or name in options.services]
+        self.links = [link for link in baseline.links if link.caller in (*self._running, *self._testers)]
+        self._inner = [link for link in self.links if link.caller != TESTS and link.callee in self._running]
+        self.plan = Plan()
+
+    def is_chosen(self, link: CallGraphEdge) -> bool:
+        chosen = self._options.services
+        return not chosen or link.caller in chosen or link.callee in chosen
+
+    def is_caller(self, service: str) -> bool:
+        return any(link.caller == service for link in self.links)
+
+    def _add(self, method: Method, service: str, caller: str = "", site: CallSite | None = None) -> None:
+        self.plan.experiments.append(Experiment(method, (service,), caller, site))
+
+    def _leave_out(self, what: str, because: str) -> None:
+        self.plan.not_tested.append(NotTested(what, because))
+
+    def add_service(self, service: str) -> None:
+        project = self._project
+        inbound = [link for link in self._inner if link.callee == service]
+        self._add(Method.KILL, service)
+        if service in self._baseline.workers:
+            self._add(Method.KILL_DURING_JOB, service)
+        if len(project.containers_of(service)) > 1:
+            self._add(Method.KILL_REPLICA, service)
+        if not all(is_readable(link) for link in inbound if link.is_used):
+            self._add(Method.FREEZE, service)
+        # Callers that keep no connection cannot tell these faults from a kill.
+        if any(link.is_kept_open for link in inbound):
+            self._add(Method.QUIET_RESTART, service)
+            self._add(Method.REPEATED_RESTART, service)
+            if self._options.tester and project.node_of(service) in project.hosts_of(self._options.tester):
+                self._leave_out(f"the loss of the host of {service}", "the tests run there")
+            else:
+                self._add(Method.LOSE_HOST, service)
+        awaited = [site for site in self._baseline.usual.sites if site.link.caller == service and site.parent]
+        if awaited:
+            self._add(Method.SHUTDOWN, service, site=min(awaited, key=lambda site: site.is_write))
+
+    def add_link(self, link: CallGraphEdge) -> None:
+        calls = f"the calls from {link.caller} to {link.callee}"
+        if not link.is_used:
+            self._leave_out(calls, "the tests cause none")
+            return
+        sites = [site for site in self._baseline.usual.sites if site.link == (link.caller, link.callee)]
+        if not is_readable(link):
+            is_encrypted = CallProtocol.TLS in link.protocols
+            reason = "they use TLS" if is_encrypted else "Shoal cannot read their protocol"
+            self._leave_out(f"single calls from {link.caller} to {link.callee}", reason)
+        if link.caller == TESTS or (link.caller in self._testers and not link.is_kept_open):
+            # A test that calls a front end only fails; an application inside the tests can go wrong.
+            if self.is_caller(link.callee):
+                return
+            sites = [site for site in sites if site.is_write or site.protocol not in WEB]
+        self._add_writes(link, [site for site in sites if site.is_write])
+        self._add_reads_and_holds(link, sites)
+        if link.caller == TESTS:
+            return
+        if not (is_readable(link) and sites):
+            tcp_only = (Method.RESET, Method.LOSE_REPLIES) if link.ports else ()
+            for method in (Method.SLOW, Method.DROP, *tcp_only):
+                self._add(method, link.callee, link.caller)
+        if link.is_kept_open:
+            self._add(Method.RESET, link.callee, link.caller)
+            self._add(Method.DROP_IDLE, link.callee, link.caller)
+
+    def _add_writes(self, link: CallGraphEdge, writes: Sequence[CallSite]) -> None:
+        usual, between = self._baseline.usual, f"from {link.caller} to {link.callee}"
+        seen = {usual.key_of(call) for run in usual.runs for call in run.calls if call.is_write}
+        for kind in sorted(kind for pair, kind in seen if pair == Link(link.caller, link.callee)):
+            sites = [site for site in writes if site.kind == kind]
+            if not sites:
+                self._leave_out(f"{kind} {between}", "not every run of the tests causes it")
+            if more := sites[SITES_MAX:]:
+                what = f"{kind} {between} at {counted(len(more), 'more place')}"
+                self._leave_out(what, f"each kind gets {SITES_MAX} turns")
+            for site in sites[:SITES_MAX]:
+                if site.is_blocking:
+                    self._leave_out(f"a lost or held reply to {kind} {between}", "it waits by design")
+                else:
+                    self._add(Method.LOSE_REPLY, link.callee, link.caller, site)
+                if site.is_awaited or site is sites[0]:
+                    self._add(Method.LOSE_REQUEST, link.callee, link.caller, site)
+                if site.protocol is CallProtocol.HTTP1 and link.caller != TESTS:
+                    self._add(Method.ANSWER_503, link.callee, link.caller, site)
+
+    def _add_reads_and_holds(self, link: CallGraphEdge, sites: Sequence[CallSite]) -> None:
+        awaited_first = sorted(sites, key=lambda site: not site.is_awaited)
+        reads = [site for site in awaited_first if site.kind and not site.is_write]
+        for site in reads[:1]:
+            method = Method.ANSWER_503 if site.protocol is CallProtocol.HTTP1 else Method.LOSE_REQUEST
+            self._add(method, link.callee, link.caller, site)
+        held: dict[tuple[str, bool], CallSite] = {}
+        for site in awaited_first:
+            is_of_test = link.caller == TESTS and site.protocol in WEB
+            if not (site.is_blocking or is_of_test) and (site.kind or site.is_awaited):
+                held.setdefault(("" if site.protocol in SQL else site.kind, site.is_write), site)
+        for site in list(held.values())[:HOLDS_MAX]:
+            self._add(Method.HOLD_REPLY, link.callee, link.caller, site)
+        # In HTTP/2, a reply names its request.
+        first = next((site for site in held.values() if site.is_awaited), None)
+        if link.is_kept_open and first and first.protocol not in (CallProtocol.HTTP2, CallProtocol.GRPC):
+            self._add(Method.LATE_REPLY, link.callee, link.caller, first)
+
+    def add_groups(self) -> None:
+        links = [link for link in self._inner if link.caller != link.callee]
+        inbound = [link for link in self._inner if link.callee in self.targets]
+        movable = []
+        for service in dict.fromkeys(link.callee for link in inbound):
+            networks = self._project.services_in_dependency_order[service].get("networks", {})
+            if any(not (options or {}).get("ipv4_address") for options in networks.values()):
+                movable.append(service)
+            else:
+                self._leave_out(f"a new address of {service}", "it has a fixed address, or none of its own")
+        self._add_groups(Method.NEW_ADDRESS, movable)
+        # A caller can give up only if it keeps a connection, or calls in the background.
+        self._add_groups(
+            Method.LONG_OUTAGE,
+            {
+                link.callee
+                for link in links
+                if self.is_chosen(link)
+                and link.caller in self._running
+                and (link.is_kept_open or (link.caller, link.callee) in self._baseline.connects_after_s)
+            },
+        )
+        starting = {link.callee for link in links if self.is_chosen(link) and link.caller in self._running}
+        self._add_groups(Method.ABSENT_AT_START, starting)
+
+    def _add_groups(self, method: Method, servers: Collection[str]) -> None:
+        leaves_first = sorted(servers, key=lambda name: (self.is_caller(name), name))
+        self.plan.experiments += [
+            Experiment(method, group) for group in independent_groups(leaves_first, self._inner)
+        ]

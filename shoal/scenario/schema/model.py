@@ -28,6 +28,7 @@ from shoal.scenario.schema.exec_step import is_local_exec_step as is_local_exec_
 from shoal.scenario.schema.expect_step import ExpectStep as ExpectStep
 from shoal.scenario.schema.fault_steps import FAULT_STEPS
 from shoal.scenario.schema.rules import ScenarioRule
+from shoal.scenario.schema.saved_finding import SavedFinding
 from shoal.scenario.schema.services import ScenarioService
 from shoal.scenario.schema.step import FaultStep, Step
 from shoal.scenario.schema.swarm_steps import SwarmStep
@@ -313,6 +314,9 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     place: dict[str, str | tuple[str, ...]] = {}
     """Assigns each Compose service or replica to a node. The default is node-1. If a service is given a list
     of nodes, its replicas are spread over them round-robin."""
+    idle: tuple[str, ...] = ()
+    """Compose services whose containers start without their own program, so that `exec` steps can run tests
+    in them. They start even if they have a profile."""
     variables: dict[str, tuple[str | int | float | bool, ...]] = {}
     """The possible values of each variable in the Compose file. The seed chooses one value per variable."""
     data: dict[str, Folders] = {}
@@ -333,6 +337,8 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """Random faults, which the seed adds to the timeline."""
     timeline: tuple[AnyStep, ...] = ()
     """The actions, faults and expectations of the scenario, each with the time at which it happens."""
+    finding: SavedFinding | None = None
+    """A finding of `shoal try` to check again. The timeline then holds only the command of the tests."""
     judge: tuple[ScenarioRule, ...] = ()
     """Rules for the output of containers, which are checked at the end."""
     invariants: tuple[str, ...] = ()

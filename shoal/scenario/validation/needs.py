@@ -38,6 +38,7 @@ class EngineFeature(Enum):
     STORE_MEMBERS = "`store-member-lost`"
     CLOCKS = "`clock-skew` for real programs"
     LOCAL = "`exec` with `local`"
+    FINDING = "`finding`"
     MANY_NODES = f"more than {REAL_NODES_MAX} nodes"
     WHOLE_DISK = "`disk` without a `data` folder"
 
@@ -45,7 +46,7 @@ class EngineFeature(Enum):
 _SIMULATED = frozenset({EngineFeature.MANY_NODES, EngineFeature.WHOLE_DISK})
 OFFERS: dict[EngineName, frozenset[EngineFeature]] = {
     "simulator": _SIMULATED,
-    "guest": frozenset(EngineFeature) - _SIMULATED - {EngineFeature.LOCAL},
+    "guest": frozenset(EngineFeature) - _SIMULATED - {EngineFeature.LOCAL, EngineFeature.FINDING},
     "live": frozenset(EngineFeature) - _SIMULATED - {EngineFeature.CLOCKS},
 }
 
@@ -68,6 +69,8 @@ def needs(scenario: Scenario) -> Iterator[EngineRequirement]:
     if scenario.nodes > REAL_NODES_MAX:
         reason = f"{scenario.nodes} nodes are too many for one machine ({REAL_NODES_MAX} at most)"
         yield EngineRequirement(EngineFeature.MANY_NODES, ("nodes",), reason)
+    if scenario.finding:
+        yield EngineRequirement(EngineFeature.FINDING, ("finding",), "its experiments run in real time")
     if scenario.compose:
         yield EngineRequirement(EngineFeature.PROJECT, ("compose",), "a Compose project has real programs")
     for key, name in needed_images(scenario):

@@ -32,6 +32,7 @@ from shoal.scenario.validation.data_folders import (
 )
 from shoal.scenario.validation.faults import chaos_problems, step_problems
 from shoal.scenario.validation.needs import simulator_problems
+from shoal.scenario.validation.saved_finding import finding_problems
 
 _SERVICE_PORT = re.compile(r"(\d{1,5}:)?\d{1,5}(/(tcp|udp|sctp))?")
 
@@ -51,6 +52,7 @@ def problems(scenario: Scenario) -> Iterator[Problem]:
         if scenario.place:
             yield ("place",), "it places the services of a project: add compose"
         yield from _UndefinedNameChecker(scenario).find_name_errors()
+    yield from finding_problems(scenario)
     yield from variable_problems(scenario)
     yield from _timing_problems(scenario)
     yield from traffic_and_watch_problems(scenario)

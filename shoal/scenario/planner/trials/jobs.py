@@ -1,0 +1,121 @@
+"""Kills a worker in the middle of a job, and restarts it at once, as its restart policy would."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+
+from shoal.scenario.planner.baseline import WATCHED_S
+from shoal.scenario.planner.evidence.jobs import (
+    Mark,
+    Message,
+    count_marks,
+    is_job_taken_again,
+    job_marks,
+    messages_of,
+)
+from shoal.scenario.planner.evidence.runs import UserTestsResult, describe_failure
+from shoal.scenario.planner.ledger import new_finding
+from shoal.scenario.planner.stage import UNTIL_HEALED
+from shoal.scenario.planner.trials.recovery import recover, restore
+from shoal.scenario.planner.trials.trial import HANG_S, NotMade, Trial, all_calls, in_background
+from shoal.scenario.schema import model
+
+POLL_S = 0.02
+ACKNOWLEDGE_S = 0.05
+"""The time that a worker gets to acknowledge its job, if it does so before the work."""
+PATIENCE_FACTOR = 2
+"""A job counts as lost after this many times `--outage`. Queues look for stalled jobs only now and then."""
+
+
+async def kill_during_job(trial: Trial) -> None:
+    """Kill a worker that has just taken a job. The control, which comes first, kills the idle worker."""
+    bench, worker = trial.bench, trial.experiment.service
+    marks, control = await _kill_idle_worker(trial)
+    stage, began = trial.stage, trial.stage.now()
+
+    def of_jobs() -> list[Message]:
+        return [message for message in _messages(trial, began) if message.mark in marks]
+
+    trial.old_addresses = await stage.addresses()
+    async with in_background(trial.run_tests()) as testing:
+        if not await stage.wait_until(of_jobs, bench.baseline.took_s + HANG_S, POLL_S):
+            raise NotMade("it took no job that Shoal could recognize")
+        await stage.sleep(ACKNOWLEDGE_S)
+        fault = await trial.inject(model.KillStep(containers=bench.containers_of([worker]), **UNTIL_HEALED))
+        killed, is_unfinished = stage.now(), bool(marks - count_marks(of_jobs()))
+        await trial.heal(fault)
+    run = testing.result()
+    submissions = [request.began for request in run.requests if request.is_write][1:]
+    if marks[of_jobs()[0].mark] == 1:  # the tests give it only one job
+        submissions = []
+
+    def is_taken_again() -> bool:
+        return is_job_taken_again(marks, of_jobs(), killed, submissions)
+
+    if not run.problem:
+        if not (is_unfinished or is_taken_again()):
+            bench.ledger.add_gap(f"whether {worker} can lose a job", "its job was over before the kill")
+        await recover(trial)
+        return
+    patience_s = PATIENCE_FACTOR * bench.options.outage_s + bench.start_time_s([worker])
+    bench.say(f"Waiting up to {patience_s:.0f} s for {worker} to take its job again")
+    if await stage.wait_until(is_taken_again, killed + patience_s - stage.now(), 1.0):
+        trial.healed = stage.now()
+        await recover(trial)
+        return
+    await _report_lost_job(trial, run, control, marks, patience_s)
+
+
+def _messages(trial: Trial, since: float) -> list[Message]:
+    return messages_of(trial.experiment.service, all_calls(trial.stage), since, math.inf)
+
+
+async def _kill_idle_worker(trial: Trial) -> tuple[Counter[Mark], UserTestsResult]:
+    """Return the marks that tell a job from a start of the worker, and a passed run after that start."""
+    bench, stage, worker = trial.bench, trial.stage, trial.experiment.service
+    await stage.restart(bench.containers_of([worker]))
+    trial.restarted.add(worker)
+    started = stage.now()
+    await stage.wait_until(lambda: _messages(trial, started), max(WATCHED_S, bench.start_time_s([worker])))
+    await stage.sleep(WATCHED_S)
+    idle = [*bench.baseline.idle[worker], *_messages(trial, trial.began)]
+    busy = []
+    for _ in range(2):
+        control = await trial.run_tests()
+        if control.problem:
+            raise NotMade("the tests also fail after a kill of the idle worker")
+        busy.append(_messages(trial, control.began))
+    marks = job_marks(busy, idle)
+    if not marks:
+        raise NotMade("its jobs have no message in common")
+    return marks, control
+
+
+async def _report_lost_job(
+    trial: Trial, run: UserTestsResult, control: UserTestsResult, marks: Counter[Mark], waited_s: float
+) -> None:
+    worker, since = trial.experiment.service, trial.stage.now()
+    trial.require_sound(run)
+    has_passed = await restore(trial)
+    if not marks & count_marks(_messages(trial, since)):
+        if has_passed:
+            raise NotMade("its jobs have no message in common")
+        trial.bench.is_spoiled = False  # it takes no new job either
+        await recover(trial)
+        return
+    first = next(iter(marks))
+    finding = new_finding(
+        "lost-job",
+        worker,
+        f"{worker} loses its job when it is killed: it had not taken the job again after {waited_s:.0f} s.",
+        first.callee,
+        first.kind,
+        evidence=(
+            f"{worker} was restarted at once and takes new jobs, but {describe_failure(run)}.",
+            "Control: the tests passed after a kill of the idle worker.",
+        ),
+        calls=trial.shown_calls(run),
+        control_calls=trial.shown_calls(control),
+    )
+    trial.report(finding, run, None if has_passed else "stays broken")

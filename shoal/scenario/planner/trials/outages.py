@@ -1,0 +1,184 @@
+"""Takes services or whole links away, to see whether the application recovers."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+
+from shoal.node.chaos.faults import PORTS_MAX, Direction, IpProtocol
+from shoal.node.chaos.kinds import Flows, Mode
+from shoal.scenario.planner.evidence.runs import Link, link_of
+from shoal.scenario.planner.experiment import Method
+from shoal.scenario.planner.plan import running_services
+from shoal.scenario.planner.stage import UNTIL_HEALED, Inconclusive
+from shoal.scenario.planner.trials.exits import error_exits
+from shoal.scenario.planner.trials.recovery import recover
+from shoal.scenario.planner.trials.trial import HANG_S, RUNS_MAX, UNTOUCHED, Trial, in_background
+from shoal.scenario.schema import model
+from shoal.scenario.schema.fault_steps import DelayStep, PartitionStep
+from shoal.scenario.schema.values import Seconds
+
+FAULT_S_MIN, FAULT_RUNS_MAX = 1.5, 8
+"""A short fault lasts at least this long. Quick tests run several times in it, so that leaks add up."""
+DELAY_S = 0.3
+"""A slow link adds this time in each direction."""
+RESTARTS = 3
+RECONNECT_S, RESUME_S = 8.0, 1.5
+"""How long a repeated restart waits for the callers to connect again, and then for them to resume work."""
+START_SHARE = 0.55
+"""The part of `--outage` for which a starting caller lacks its callee. Many drivers try for 30 s."""
+
+
+async def interrupt_service(trial: Trial) -> None:
+    """Kill or freeze services while the tests run."""
+    bench, method = trial.bench, trial.experiment.method
+    away = bench.containers_of(trial.experiment.services)
+    if method is Method.KILL_REPLICA:
+        away = away[:1]
+    step_class = model.PauseStep if method is Method.FREEZE else model.KillStep
+    fault = await trial.inject(step_class(containers=away, **UNTIL_HEALED))
+    await _test_and_heal(trial, fault, away, bench.options.outage_s if method is Method.LONG_OUTAGE else 0.0)
+    await bench.wait_until_listening(trial.experiment.services)
+    await recover(trial)
+
+
+async def move_services(trial: Trial) -> None:
+    """Restart services at new addresses."""
+    for service in trial.experiment.services:  # together, they could take each other's addresses
+        containers = trial.bench.containers_of([service])
+        await trial.heal(
+            await trial.inject(model.KillStep(containers=containers, new_address=True, **UNTIL_HEALED))
+        )
+    await trial.bench.wait_until_listening(trial.experiment.services)
+    await recover(trial)
+
+
+async def lose_host(trial: Trial) -> None:
+    """Cut the power of a service's host, so that its connections end without a packet."""
+    bench, stage = trial.bench, trial.stage
+    host = bench.project.node_of(trial.experiment.service)
+    services = running_services(bench.project, bench.baseline, bench.options.tester)
+    away = [name for name in bench.containers_of(services) if stage.run.docker.containers[name].node == host]
+    trial.restarted |= set(map(bench.service_of, away))
+    await _test_and_heal(trial, await trial.inject(model.KillStep(node=host, **UNTIL_HEALED)), away)
+    await stage.run.wait_for_recovery()
+    down = await stage.exit_codes()  # a missing restart policy has its own warning
+    await stage.restart([name for name in away if name in down])
+    await bench.wait_until_listening(trial.experiment.services)
+    trial.healed = stage.now()
+    await recover(trial)
+
+
+async def restart_repeatedly(trial: Trial) -> None:
+    """Kill a server several times, each time after its callers have connected again."""
+    bench, stage, service = trial.bench, trial.stage, trial.experiment.service
+    expected = {link for link in bench.baseline.connects_after_s if link in _links_to_targets(trial)}
+
+    def not_yet_connected() -> set[Link]:
+        new = [flow for flow in stage.calls.connections() if flow.opened >= killed and flow.is_accepted]
+        return expected - set(map(link_of, new))
+
+    for _ in range(RESTARTS):
+        killed = stage.now()
+        await trial.heal(
+            await trial.inject(model.KillStep(containers=bench.containers_of([service]), **UNTIL_HEALED))
+        )
+        await bench.wait_until_listening([service])
+        await stage.wait_until(lambda: not not_yet_connected(), RECONNECT_S)
+        if not_yet_connected() or not expected:  # these callers connect only for a request
+            expected -= not_yet_connected()
+            await trial.run_tests()
+        else:
+            await stage.sleep(RESUME_S)
+    await recover(trial)
+
+
+async def start_without_callees(trial: Trial) -> None:
+    """Restart the callers of servers that are away, as after a reboot, which ignores `depends_on`."""
+    bench, stage = trial.bench, trial.stage
+    links, delays = _links_to_targets(trial), bench.baseline.connects_after_s
+    trial.restarted |= {link.caller for link in links}
+    servers, callers = (
+        bench.containers_of(names) for names in (trial.experiment.services, sorted(trial.restarted))
+    )
+    stopped = await trial.inject(model.KillStep(containers=callers, **UNTIL_HEALED))
+    fault = await trial.inject(model.KillStep(containers=servers, **UNTIL_HEALED))
+    await trial.heal(stopped)
+    ends: dict[str, float] = {}
+    for link in links:
+        if link in delays:
+            end = stage.now() + delays[link] + START_SHARE * bench.options.outage_s
+            ends[link.caller] = max(end, ends.get(link.caller, end))
+    while ends and stage.now() < max(ends.values()):
+        await stage.sleep(1.0)
+        for container, _ in await error_exits(trial):  # this caller has made its choice
+            ends.pop(bench.service_of(container), None)
+    await bench.wait_until_listening(
+        trial.restarted - {link.caller for link in links if link in delays}, RECONNECT_S
+    )
+    await _test_and_heal(trial, fault, servers)
+    await bench.wait_until_listening(trial.experiment.services)
+    down = await stage.exit_codes()
+    await stage.restart([name for name in callers if name in down])
+    await recover(trial)
+
+
+async def impair_link(trial: Trial) -> None:
+    """Slow down, cut or reset a whole link while the tests run."""
+    for _ in range(RUNS_MAX):
+        await _test_and_heal(trial, await trial.inject(_link_fault(trial)), ())
+        if (await trial.stage.run.fault_effects())[-1].hits:
+            await recover(trial)
+            return
+    raise Inconclusive(UNTOUCHED)
+
+
+def _links_to_targets(trial: Trial) -> list[Link]:
+    bench = trial.bench
+    running = running_services(bench.project, bench.baseline, bench.options.tester)
+    targets = trial.experiment.services
+    return [
+        Link(link.caller, link.callee)
+        for link in bench.baseline.links
+        if link.callee in targets and link.caller in running and link.caller not in targets
+    ]
+
+
+def _link_fault(trial: Trial) -> model.AnyStep:
+    bench, experiment = trial.bench, trial.experiment
+    ends = experiment.caller, experiment.service
+    link = next(link for link in bench.baseline.links if (link.caller, link.callee) == ends)
+    ports = tuple(sorted({*link.ports, *link.udp_ports}))  # they spare the calls that go the other way
+    scope = {
+        "containers": bench.containers_of([link.caller]),
+        "to": bench.containers_of([link.callee]),
+        "ports": ports if len(ports) <= PORTS_MAX else (),
+        **UNTIL_HEALED,
+    }
+    if experiment.method is Method.SLOW:
+        return DelayStep(delay=Seconds(DELAY_S), **scope)
+    if experiment.method is Method.DROP:
+        return PartitionStep(**scope)
+    scope["protocols"] = (IpProtocol.TCP,)
+    if experiment.method is Method.LOSE_REPLIES:
+        return PartitionStep(flows=Flows.PAYLOAD, direction=Direction.INCOMING, **scope)
+    # If no connection stays open between two requests, each is reset while it is in use.
+    flows = Flows.ESTABLISHED if link.is_kept_open else Flows.PAYLOAD
+    return PartitionStep(mode=Mode.REJECT, flows=flows, **scope)
+
+
+async def _test_and_heal(trial: Trial, fault: str, away: Sequence[str], lasts_s: float = 0.0) -> None:
+    """Run the tests, and end the fault when they end or hang, but not before ``lasts_s`` seconds."""
+    stage, began = trial.stage, trial.stage.now()
+
+    async def test_repeatedly() -> None:
+        while True:
+            run = await trial.run_tests(away, lasts_s)
+            await stage.run.testbed.sleep_until(run.began + FAULT_S_MIN / FAULT_RUNS_MAX)
+            if stage.now() + run.ended - run.began >= began + FAULT_S_MIN:
+                return
+
+    async with in_background(test_repeatedly()) as testing:
+        await asyncio.wait([testing], timeout=trial.bench.baseline.took_s + HANG_S)
+        await stage.run.testbed.sleep_until(began + lasts_s)
+        await trial.heal(fault)

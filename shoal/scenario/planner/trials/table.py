@@ -1,0 +1,34 @@
+"""Lists the procedure of each kind of experiment."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+
+from shoal.scenario.planner.experiment import Method
+from shoal.scenario.planner.trials import jobs, outages, pools, shutdown, timeouts, writes
+from shoal.scenario.planner.trials.trial import Trial
+
+PROCEDURES: dict[Method, Callable[[Trial], Awaitable[None]]] = {
+    Method.LOSE_REPLY: writes.lose_reply,
+    Method.KILL: outages.interrupt_service,
+    Method.NEW_ADDRESS: outages.move_services,
+    Method.ANSWER_503: writes.fail_calls,
+    Method.LOSE_REQUEST: writes.fail_calls,
+    Method.QUIET_RESTART: pools.restart_quietly,
+    Method.REPEATED_RESTART: outages.restart_repeatedly,
+    Method.KILL_DURING_JOB: jobs.kill_during_job,
+    Method.HOLD_REPLY: timeouts.hold_reply,
+    Method.LATE_REPLY: timeouts.reply_late,
+    Method.SHUTDOWN: shutdown.stop_during_request,
+    Method.LONG_OUTAGE: outages.interrupt_service,
+    Method.ABSENT_AT_START: outages.start_without_callees,
+    Method.LOSE_HOST: outages.lose_host,
+    Method.KILL_REPLICA: outages.interrupt_service,
+    Method.RESET: outages.impair_link,
+    Method.FREEZE: outages.interrupt_service,
+    Method.SLOW: outages.impair_link,
+    Method.DROP: outages.impair_link,
+    Method.LOSE_REPLIES: outages.impair_link,
+    Method.DROP_IDLE: pools.drop_idle_connections,
+}
+"""A procedure leaves the project working, or marks it as spoiled. It can raise NotMade and Inconclusive."""

@@ -1,0 +1,256 @@
+"""Loses the reply or the request of one kind of call, to find unsafe retries and ignored errors."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from shoal.scenario.planner.evidence.jobs import count_marks, messages_of
+from shoal.scenario.planner.evidence.retries import (
+    Retry,
+    count_attempts,
+    find_retry,
+    has_definite_answer,
+    is_retry_storm,
+    request_reported_as_done,
+    was_taken_for_success,
+)
+from shoal.scenario.planner.evidence.runs import UserTestsResult, describe_failure, link_of
+from shoal.scenario.planner.experiment import Method
+from shoal.scenario.planner.ledger import finding_id, new_finding
+from shoal.scenario.planner.stage import Inconclusive
+from shoal.scenario.planner.trials.exits import error_exits, report_exits
+from shoal.scenario.planner.trials.leftovers import (
+    excuse_leftovers,
+    interrupt_tests_harmlessly,
+    is_known_leftover,
+)
+from shoal.scenario.planner.trials.recovery import recover, restore
+from shoal.scenario.planner.trials.trial import HANG_S, FaultedRun, Trial, all_calls, call_fault_scope
+from shoal.scenario.schema import model
+from shoal.scenario.schema.call_fault_steps import AnswerStep, LoseReplyStep, LoseRequestStep
+
+UNAVAILABLE = 503
+
+
+class _Harm(NamedTuple):
+    """A retry, and the run of the tests that has failed after it."""
+
+    retry: Retry
+    failed: UserTestsResult
+
+
+async def lose_reply(trial: Trial) -> None:
+    """Lose one reply to a write. The control loses the request, which looks the same to the caller."""
+    scope = call_fault_scope(trial.bench, trial.site)
+    step = LoseReplyStep(times=1, **scope)
+    await judge_retry(trial, await trial.run_with_call_fault(step), step, LoseRequestStep(times=1, **scope))
+
+
+async def judge_retry(
+    trial: Trial, first: FaultedRun, step: model.AnyStep, control_step: model.AnyStep
+) -> None:
+    """Report an unsafe retry if the tests fail twice under ``step``, and pass under ``control_step``."""
+    bench = trial.bench
+    harm = await _harm_of_retry(trial, first)
+    if harm is None:
+        last = trial.runs[-1]
+        if last.began > trial.healed:
+            await recover(trial, last)
+        elif last.problem or not _has_called_again(first) or await error_exits(trial):
+            await recover(trial)
+        return
+    await bench.finish_waits()
+    await _get_over(trial, harm, first)
+    call, kind = harm.retry.first, trial.usual.kind_of(harm.retry.first)
+    if bench.ledger.knows(known := finding_id("unsafe-retry", call.caller, call.callee, kind)):
+        trial.update_row(reasons=(f"it has set off {known} again",))
+        return
+    if bench.is_spoiled and await _fails_as_on_leftovers(trial, harm):
+        excuse_leftovers(trial)
+        return
+    patience_s = HANG_S + first.run.ended - first.run.began
+    await trial.begin()
+    control = await trial.run_with_call_fault(control_step, patience_s)
+    if control.run.problem or (harm.failed is not first.run and (await trial.run_tests()).problem):
+        what = f"whether {call.caller} can safely repeat {kind} to {call.callee}"
+        bench.ledger.add_gap(what, "the tests also fail if it arrives only once")
+        await recover(trial)
+        return
+    second = await trial.run_with_call_fault(step, patience_s)
+    harm = await _harm_of_retry(trial, second)
+    if harm is None:
+        raise Inconclusive(f"the tests failed once after {call.caller} had repeated {kind}, but not again")
+    trial.require_sound(harm.failed)
+    _report_unsafe_retry(trial, harm, second.run, control.run)
+    await _get_over(trial, harm, second)
+
+
+def _has_called_again(faulted: FaultedRun) -> bool:
+    """Return whether the link has worked after the fault, so that a passed run shows the recovery."""
+    hit = faulted.hit
+    later = [call for call in faulted.run.calls if call.began > hit.began and link_of(call) == link_of(hit)]
+    return any(call.outcome == "ok" for call in later)
+
+
+async def _harm_of_retry(trial: Trial, faulted: FaultedRun) -> _Harm | None:
+    run = faulted.run
+    retry = find_retry(faulted.hit, run.calls, trial.usual) if faulted.hit.is_write else None
+    if retry is None or not has_definite_answer(retry, run, trial.usual) or await error_exits(trial):
+        return None
+    if not run.problem:  # the test that would notice may have come before the write
+        later = await trial.run_tests()
+        return _Harm(retry, later) if later.problem else None
+    service = retry.first.caller
+    if not trial.site.is_awaited and service in trial.bench.baseline.marks:
+        done = count_marks(messages_of(service, all_calls(trial.stage), run.began, trial.stage.now()))
+        if trial.bench.baseline.marks[service] - done and not _has_usual_duration(trial, run):
+            what = f"whether {service} can safely repeat {trial.site.kind} to {retry.first.callee}"
+            trial.bench.ledger.add_gap(what, "the tests gave up before the job was done")
+            return None
+    return _Harm(retry, run)
+
+
+def _has_usual_duration(trial: Trial, run: UserTestsResult) -> bool:
+    """Return whether tests that poll for a job have got a result, instead of waiting until their limit."""
+    usual_count = max(len(usual.requests) for usual in trial.usual.runs)
+    polls = usual_count > len({trial.usual.key_of(call) for call in trial.usual.runs[-1].requests})
+    return polls and len(run.requests) <= usual_count + 1
+
+
+async def _get_over(trial: Trial, harm: _Harm, faulted: FaultedRun) -> None:
+    if harm.failed is faulted.run:
+        await restore(trial)
+    else:
+        trial.bench.is_spoiled = True
+
+
+async def _fails_as_on_leftovers(trial: Trial, harm: _Harm) -> bool:
+    """Return whether the tests have only objected that their data exists, as they do after a single write."""
+    first, second = harm.retry
+    has_read_result = any(request.began > second.began for request in harm.failed.requests)
+    if has_read_result or first.request_digest != second.request_digest:
+        return False
+    await interrupt_tests_harmlessly(trial)
+    return is_known_leftover(trial, harm.failed)
+
+
+def _report_unsafe_retry(trial: Trial, harm: _Harm, run: UserTestsResult, control: UserTestsResult) -> None:
+    first, second = harm.retry
+    kind, failure = trial.usual.kind_of(first), describe_failure(harm.failed)
+    is_lost = trial.experiment.method is Method.LOSE_REPLY
+    when = "when the reply is lost" if is_lost else "when the reply is late"
+    if not first.fault:
+        when = f"when it fails after its {trial.site.kind} was done"
+    requests = [request for request in run.requests_around(second) if request.kind and request is not first]
+    if not (requests and trial.site.is_awaited):
+        consequence = f"Then {failure}."
+    elif requests[-1].outcome == "ok":
+        consequence = f"The request succeeded, but {failure}."
+    else:
+        consequence = f"The write was done, but the request was refused with {requests[-1].status}."
+    finding = new_finding(
+        "unsafe-retry",
+        first.caller,
+        f"{first.caller} repeats {kind} to {first.callee} {when}. {consequence}",
+        first.callee,
+        kind,
+        evidence=(
+            f"{first.callee} got {kind} twice within {second.began - first.began:.2f} s. "
+            f"In 2 of 2 tries, {failure}.",
+            "Control: the tests passed when the request was lost instead, so that it arrived once.",
+        ),
+        calls=trial.shown_calls(run),
+        control_calls=trial.shown_calls(control),
+    )
+    trial.report(finding, harm.failed, None if harm.failed is run else "stays broken")
+
+
+async def fail_calls(trial: Trial) -> None:
+    """Make each call of one kind fail before it arrives, and see what the caller makes of that."""
+    bench, site = trial.bench, trial.site
+    scope = call_fault_scope(bench, site)
+    is_answered = trial.experiment.method is Method.ANSWER_503
+    step = AnswerStep(status=UNAVAILABLE, **scope) if is_answered else LoseRequestStep(**scope)
+    first = await trial.run_with_call_fault(step)
+    _measure_retries(trial, first)
+    is_suspect = site.is_write and site.is_awaited and await _is_success_without_write(trial, first)
+    if not is_suspect:
+        await recover(trial)
+        return
+    await restore(trial)
+    if bench.ledger.knows(finding_id("false-success", *site.link, site.kind)):
+        return
+    await trial.begin()
+    control = await trial.run_tests()
+    second = await trial.run_with_call_fault(step)
+    request = request_reported_as_done(second.run, second.fault, trial.usual)
+    if control.problem or request is None:
+        raise Inconclusive(f"{site.link.caller} reported success without {site.kind} once, but not again")
+    trial.require_sound(second.run)
+    (caller, callee), failure = site.link, describe_failure(second.run)
+    how = f"gets status {UNAVAILABLE}" if is_answered else "is lost"
+    finding = new_finding(
+        "false-success",
+        caller,
+        f"{caller} reports success although its {site.kind} to {callee} {how}. Then {failure}.",
+        callee,
+        site.kind,
+        evidence=(
+            f"{caller} answered {trial.usual.kind_of(request)} with {request.status or 'success'} "
+            f"in 2 of 2 tries. The write had not arrived {bench.options.settle_s:g} s after the fault.",
+            "Control: the tests passed in between, when the write arrived.",
+        ),
+        calls=trial.shown_calls(second.run),
+        control_calls=trial.shown_calls(control),
+    )
+    trial.report(finding, second.run)
+    await restore(trial)
+
+
+def _measure_retries(trial: Trial, faulted: FaultedRun) -> None:
+    bench, site, run = trial.bench, trial.site, faulted.run
+    attempts = count_attempts(faulted.hit, run.calls, trial.usual)
+    has_arrived = find_retry(faulted.hit, run.calls, trial.usual) is not None
+    bench.ledger.measure(
+        site,
+        retries=attempts.made - 1,
+        retry_pause_s=None if attempts.pause_s is None else round(attempts.pause_s, 3),
+        is_optional=None if has_arrived else not run.problem,
+    )
+    if attempts.pause_s is not None and is_retry_storm(attempts, site, bench.baseline.took_s):
+        caller, callee = site.link
+        finding = new_finding(
+            "retry-storm",
+            caller,
+            f"{caller} tried {site.kind} to {callee} {attempts.made} times while it failed, "
+            f"with pauses of {1000 * attempts.pause_s:.0f} ms.",
+            callee,
+            site.kind,
+            evidence=(f"Control: without the fault, it makes {site.per_request} of these calls.",),
+            calls=trial.shown_calls(run),
+            control_calls=trial.shown_calls(trial.usual.runs[-1]),
+        )
+        trial.report(finding)
+
+
+async def _is_success_without_write(trial: Trial, faulted: FaultedRun) -> bool:
+    """Return whether the caller has reported success, and no outbox makes up for the write."""
+    bench, stage, site = trial.bench, trial.stage, trial.site
+    request = request_reported_as_done(faulted.run, faulted.fault, trial.usual)
+    if request is None:
+        return False
+    if not was_taken_for_success(request, faulted.run, trial.usual):
+        what = f"whether {site.link.caller} hides a failed {site.kind}"
+        bench.ledger.add_gap(what, f"its answer had status {request.status}, but may have held an error")
+        return False
+    if bench.ledger.knows(finding_id("false-success", *site.link, site.kind)):
+        return True
+
+    def has_arrived() -> bool:
+        return any(
+            call.outcome == "ok" and (call.callee, trial.usual.kind_of(call)) == (site.link.callee, site.kind)
+            for call in stage.calls.calls_between(trial.healed)
+        )
+
+    await report_exits(trial)
+    return not await stage.wait_until(has_arrived, bench.options.settle_s)
