@@ -91,7 +91,7 @@ class ContainerFaultInterceptor:
         end = min((fault.end for fault in faults), default=None)
         self._end = None if end is None else self._clock.call_at(end, self._update_intercept_hook)
         self._has_packet_faults = not all(isinstance(fault.kind, CallFault) for fault in faults)
-        of_calls = [self._table.applier_of(fault) for fault in faults if isinstance(fault.kind, CallFault)]
+        of_calls = self._table.faults_of_kind(CallFault, self._clock.now())
         self.calls.set_faults(of_calls)
         self._follows_calls = bool(of_calls or self.calls.readers.attached or self.calls.relayed)
         self._board.intercept = self._intercept_frame if faults or self._follows_calls else None

@@ -105,6 +105,11 @@ class ContainerLocator:
             place = next(iter(holders.values()))  # outside the own subnet, so reached through a router
         return NO_PLACE if place is None else self._with_containers_sharing_namespace(place)
 
+    def has_exited(self, owner: str) -> bool:
+        """Return whether the local container with this id has ended. Its ports remain a little longer."""
+        record = self._caches["local"].view.containers.get(owner)
+        return record is not None and not self._is_up(record)
+
     def container_names_by_port(self) -> dict[str, tuple[str, ...]]:
         """Map each switchboard port to the names of its containers, including those not yet started."""
         self._rebuild_if_stale()

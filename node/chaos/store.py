@@ -22,7 +22,7 @@ from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
 from ..interfaces import Clock, Timer
 from .changes import wait_for_fault_change
 from .faults import Direction, TrafficAttributes
-from .kinds import Plane
+from .kinds import Plane, StalledWatch
 from .table import FaultTable
 
 CHANGES = ("commit", "grant", "revoke")
@@ -100,9 +100,9 @@ class FaultyStore(StoreWrapper):
 
     async def _wait_until_unstalled(self) -> None:
         """Wait until no fault stalls the watches."""
-        for stall in self._table.faults_that_stall_store_watches(self._clock.now()):
+        for stall in self._table.faults_of_kind(StalledWatch, self._clock.now()):
             stall.count_fault_hit(is_own=True)
-        while self._table.faults_that_stall_store_watches(self._clock.now()):
+        while self._table.faults_of_kind(StalledWatch, self._clock.now()):
             await wait_for_fault_change(self._table, self._clock)
 
 

@@ -18,7 +18,7 @@ from ..wire.super_frame import SuperFrame
 from .connections import ConnectionTracker
 from .faults import Direction, Fault, FaultInjectionRequest, Scope, TrafficAttributes
 from .impairments import DELIVER, CombinedFaultEffect, FaultApplier, apply_faults_in_order
-from .kinds import BETWEEN_NODES, ClockSkew, Flows, Mode, Plane, StalledWatch, needs_connection_tracking
+from .kinds import BETWEEN_NODES, ClockSkew, Flows, Mode, Plane, needs_connection_tracking
 from .runs import TreatedParts, apply_faults_to_super_frame
 
 FAULTS_MAX = 64
@@ -173,10 +173,6 @@ class FaultTable:
             for active in self._active.values()
         )
 
-    def applier_of(self, fault: Fault) -> FaultApplier:
-        """Return the object that counts the hits of a fault in force."""
-        return self._active[fault.id]
-
     def fault_counts(self, now: float) -> tuple[FaultCount, ...]:
         """Return the counters of the active faults and of recently ended faults, oldest first."""
         self.catch_up()
@@ -277,10 +273,10 @@ class FaultTable:
             [self._next_end, *(active.next_fault_change_time(now) for active in self._active.values())]
         )
 
-    def faults_that_stall_store_watches(self, now: float) -> Sequence[FaultApplier]:
-        """Return the faults that stall the watches of the store."""
+    def faults_of_kind(self, kind: type, now: float) -> Sequence[FaultApplier]:
+        """Return the faults of a kind that the caller applies itself, oldest first."""
         self._remove_expired_faults(now)
-        return [active for active in self._active.values() if isinstance(active.fault.kind, StalledWatch)]
+        return [active for active in self._active.values() if isinstance(active.fault.kind, kind)]
 
     def clock_rate_and_offset(self, now: float, container: str = "") -> ClockRateAndOffset:
         """Return the clock skew that the active faults impose on the node, or on ``container`` if given.

@@ -100,6 +100,13 @@ async def check_calls(testbed: LiveTestbed, log: CallLog, port: int) -> None:
     await until(lambda: all(connection.closed for connection in log.connections()))
     await testbed.start("node-2")
     await until(lambda: outcomes("/start") == [("web", "ok", "")] * 2)
+    await inject(HoldReplyStep, "dead", "api", outside=True)
+    _, writer = await asyncio.open_connection("127.0.0.1", port)
+    writer.write(b"POST /dead HTTP/1.1\r\nContent-Length: 0\r\n\r\n")
+    await until(lambda: outcomes("/dead"))
+    await testbed.request("node-1", "POST", "/containers/api/kill")
+    await until(lambda: outcomes("/dead") == [("tests", "broken", "dead")])
+    writer.close()
     assert log.is_complete_since(0)
     assert not testbed.collect_new_node_crashes().undecided
 

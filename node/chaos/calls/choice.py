@@ -48,7 +48,9 @@ class CallChooser:
         self._chosen += is_free and not is_spared
         return is_free and not is_spared
 
-    def note_obstacle(self, kind: str, protocol: CallProtocol, port: int, *, is_from_start: bool) -> None:
+    def note_if_unreadable(
+        self, kind: str, protocol: CallProtocol, port: int, *, is_from_start: bool
+    ) -> None:
         """Record for the user if a call did not match only because the fault cannot read or answer it."""
         if isinstance(self.kind, ForgedAnswer) and protocol is not CallProtocol.HTTP1:
             reason = f"cannot be answered, because their protocol is {protocol}, not HTTP/1: use lose-request"

@@ -52,7 +52,7 @@ class Link:
         return Identified(self.number, now, self.callees, self.protocol, self.is_accepted)
 
     def identify(self, protocol: CallProtocol, now: float, *, is_accepted: bool = True) -> None:
-        """Report the protocol and the callee's consent, if they are news."""
+        """Report the protocol and the callee's consent, if they have changed."""
         if protocol is not self.protocol or is_accepted > self.is_accepted:
             self.protocol, self.is_accepted = protocol, is_accepted or self.is_accepted
             self.report(self.identity(now))

@@ -47,7 +47,9 @@ class CallMarks:
                     matching.append(fault)
                 elif not request.is_setup and not fault.finds_word(data):
                     port = link.callee[1]
-                    fault.note_obstacle(request.kind, link.protocol, port, is_from_start=self._is_from_start)
+                    fault.note_if_unreadable(
+                        request.kind, link.protocol, port, is_from_start=self._is_from_start
+                    )
             chosen += self._offer(request, matching, now)
         if not self._has_matched and (self._unmatched or not link.protocol.is_readable):
             self._offer(self._unmatched or _NO_CALL, [one for one in faults if one.finds_word(data)], now)

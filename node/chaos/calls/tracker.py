@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections import OrderedDict, deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import TypeAlias
@@ -36,6 +36,7 @@ FOLLOWED_MAX = 16_384
 """The most connections that a node follows, and the most UDP flows. The one idle longest is evicted."""
 IGNORED_MAX = 32_768
 EPHEMERAL_PORT_MIN = 32_768
+_CLOSING = tcp.FIN | tcp.RST
 
 Key: TypeAlias = tuple[Port, End, End]
 """A port, the end of its container, and the other end."""
@@ -101,7 +102,7 @@ class CallTracker:
     def _is_wanted(self, names: tuple[str, ...]) -> bool:
         return bool(names and (self.readers.attached or not self._targets.isdisjoint(names)))
 
-    def set_faults(self, active: list[FaultApplier]) -> None:
+    def set_faults(self, active: Sequence[FaultApplier]) -> None:
         """Take the faults in force, release what ended ones withheld, and drop needless connections."""
         before = self._faults
         self._faults = {
@@ -161,6 +162,13 @@ class CallTracker:
         if not (is_outgoing or link.callees):
             self._identify_callee(link, now)
         is_from_caller = is_outgoing != link.is_from_outside
+        if (
+            link.is_from_outside
+            and is_from_caller
+            and head.flags & _CLOSING
+            and self._places.has_exited(link.owner)
+        ):
+            link.report(Closed(link.number, now, is_by_caller=False))  # the host closes the published port
         faults = [
             fault
             for fault in (self._faults.values() if is_from_caller and head.data else ())
@@ -227,12 +235,13 @@ class CallTracker:
         if head is None or head.protocol != ipv4.PROTOCOL_UDP or head.ports is None:
             return
         source, target = (head.source, head.ports[0]), (head.destination, head.ports[1])
-        key, now = (port, source, target) if is_outgoing else (port, target, source), self._clock.now()
+        key = (port, source, target) if is_outgoing else (port, target, source)
         if key not in self._flows:
             self._flows[key] = self._new_link(key, place, frame, is_caller=is_outgoing)
             if len(self._flows) > FOLLOWED_MAX and (evicted := self._flows.popitem(last=False)[1]):
-                evicted.report(Forgotten(evicted.number, now))
+                evicted.report(Forgotten(evicted.number, self._clock.now()))
         self._flows.move_to_end(key)
+        now = self._clock.now()
         if (link := self._flows[key]) is not None:
             if not (is_outgoing or link.callees):
                 self._identify_callee(link, now)
