@@ -1,6 +1,7 @@
 """Replays traffic through readers. A piece of it is (connection, is_from_caller, data); b"" is a FIN."""
 
 import json
+import socket
 from collections import defaultdict
 from pathlib import Path
 from urllib.parse import quote_from_bytes, unquote_to_bytes
@@ -12,6 +13,8 @@ RECORDINGS = Path(__file__).parent / "recordings"
 
 
 def save(name, pieces):
+    host = socket.gethostname().encode()  # MySQL's connector sends it
+    pieces = [(*origin, data.replace(host, b"x" * len(host))) for *origin, data in pieces]
     lines = [json.dumps([*origin, quote_from_bytes(data, " /:,()*$=")]) for *origin, data in pieces]
     (RECORDINGS / f"{name}.jsonl").write_text("\n".join(lines) + "\n")
 

@@ -24,7 +24,7 @@ const drivers = {
     await useSql((text, values) => (values ? db.execute(text.replace(/\$\d/g, "?"), values) : db.query(text)));
   },
   async ioredis() {
-    const db = new (require("ioredis"))({ host, port, retryStrategy: null });
+    const db = new (require("ioredis"))({ host, port, retryStrategy: null, enableReadyCheck: false });
     await db.rpush("list", "secret");
     await db.incr("list").catch(expected);
     await db.brpop("list", 0);
