@@ -48,7 +48,7 @@ class Call:
 
 
 class Conversation:
-    """Collects events. No event of a call follows its `ReplyEnded` or `Cancelled`."""
+    """Collects events. Only the caller's `Cancelled` can follow a call's `ReplyEnded`."""
 
     def __init__(self) -> None:
         self.open_calls: dict[int, Call] = {}
@@ -92,6 +92,9 @@ class Conversation:
     def cancel(self, call: Call, *, is_by_caller: bool) -> None:
         if self.open_calls.pop(call.number, None):
             self._events.append(Cancelled(call.number, is_by_caller))
+
+    def cancel_answered(self, call: Call) -> None:
+        self._events.append(Cancelled(call.number, is_by_caller=True))
 
     def push(self, content: Content) -> None:
         self._events.append(Pushed(content.size, content.digest))

@@ -15,6 +15,7 @@ from .detection import HTTP2_PREFACE
 from .http_meaning import describe_request, outcome_of_status
 from .stream import MAX_HEAD_BYTES, ByteStream, Content, Reading, Unreadable
 
+_MAX_ANSWERED = 1024
 _GRPC_METHOD = re.compile(rb"/[A-Za-z_][\w.]*/[A-Za-z_]\w*")
 _GRPC_SETUP = (b"/grpc.health.", b"/grpc.reflection.")
 _GRPC_OUTCOMES = {
@@ -52,6 +53,8 @@ class Http2Parser(Parser):
     def __init__(self, calls: Conversation) -> None:
         super().__init__(calls)
         self._exchanges: dict[int, _Exchange] = {}
+        self._answered: dict[int, Call] = {}
+        """The latest answered calls by stream. A caller cancels one if a fault withholds its reply."""
         self._last_stream_id = 0
 
     def read_requests(self, stream: ByteStream) -> Reading[None]:
@@ -96,6 +99,11 @@ class Http2Parser(Parser):
             elif "END_STREAM" in frame.flags:
                 del self._exchanges[frame.stream_id]
                 self._calls.end_reply(exchange.call, exchange.outcome)
+                self._answered[frame.stream_id] = exchange.call
+                if len(self._answered) > _MAX_ANSWERED:
+                    del self._answered[next(iter(self._answered))]
+        elif is_caller and isinstance(frame, frames.RstStreamFrame) and frame.stream_id in self._answered:
+            self._calls.cancel_answered(self._answered.pop(frame.stream_id))
 
     def _read_data(
         self, stream: ByteStream, frame: frames.Frame, length: int, is_caller: bool

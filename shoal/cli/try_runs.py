@@ -91,9 +91,9 @@ def create_experiment_planner(
         _, reason = problem
         raise Unsupported(f"this project cannot be tried: {reason}")
     planner = FaultExperimentRunner(scenario, project, options, progress)
-    planner.ledger.add_notes(*project.multi_host_notes(scenario))
+    planner.recorder.add_notes(*project.multi_host_notes(scenario))
     if options.command and not options.tester:
-        require_published_ports_free(project, planner.ledger.add_notes)
+        require_published_ports_free(project, planner.recorder.add_notes)
     progress.show_progress(f"Trying {', '.join(map(os.path.relpath, locate_project(files).compose_files))}")
     return planner, output
 
@@ -139,20 +139,20 @@ class TryRunner:
         try:
             run_experiments_on_live_cluster(planner, self.output, ClusterStartProgress().show_ready_count)
         except (ClusterError, Unsupported) as error:
-            if isinstance(error, Unsupported) and not planner.ledger.result.rows:
+            if isinstance(error, Unsupported) and not planner.recorder.result.rows:
                 raise
-            planner.ledger.update(stopped=f"Shoal could not go on: {error}")
+            planner.recorder.update(stopped=f"Shoal could not go on: {error}")
 
     def report(self, *, is_interrupted: bool) -> Report:
         """Save a scenario for each finding, and return the report of the experiments so far."""
         set_status_line("")
-        ledger = self.planner.ledger
+        recorder = self.planner.recorder
         if is_interrupted:
-            ledger.update(stopped="it was interrupted")
+            recorder.update(stopped="it was interrupted")
         for accepted in self.planner.options.accepted:
-            if not (ledger.knows(accepted) or ledger.result.stopped):
-                ledger.add_notes(f"{accepted} is accepted, but this run has not found it")
-        result = self._with_saved_scenarios(ledger.result)
+            if not (recorder.knows(accepted) or recorder.result.stopped):
+                recorder.add_notes(f"{accepted} is accepted, but this run has not found it")
+        result = self._with_saved_scenarios(recorder.result)
         again = " ".join([*self._assignments, suggested_command(known_secrets.shell_command(sys.argv[1:]))])
         *lines, last_line = try_report_lines(result)
         return Report(
@@ -167,8 +167,10 @@ class TryRunner:
     def _with_saved_scenarios(self, result: TryCommandResult) -> TryCommandResult:
         files = {}
         for found in result.findings:
-            experiments = self.planner.ledger.reproductions[found.id]
-            saved = SavedFinding(kind=found.kind, service=found.service, experiments=experiments)
+            experiments = self.planner.recorder.reproductions[found.id]
+            saved = SavedFinding(
+                kind=found.kind, service=found.service, callee=found.callee, experiments=experiments
+            )
             files[found.id] = self._save_scenario(saved, found.id)
         failing = {found.id for found in result.findings if found.fails_run}
         rows = []

@@ -25,7 +25,7 @@ def try_report_html(result: TryCommandResult, again: str) -> str:
         **asdict(result),
         **result.verdict.as_json(),
         "command": known_secrets.shell_command(result.command),
-        "found": found,
+        "findings": found,
         "calls": [{**asdict(call), "measured": describe_measurements(call)} for call in result.calls],
         "again": again,
     }

@@ -61,7 +61,7 @@ def play_finding(
     if options.command and not options.tester:
         require_published_ports_free(project, output.warn_once)
     run_experiments_on_live_cluster(planner, output, progress)
-    tried = planner.ledger.result
+    tried = planner.recorder.result
     notes = tuple(f"{tried.output}\n{tried.logs}".strip().splitlines())
     result = Result(
         title=scenario.title,

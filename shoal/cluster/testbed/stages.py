@@ -75,7 +75,7 @@ async def _deploy_project_for_experiments(
 
     Raises ExperimentsStopped if the project does not start.
     """
-    project, is_first = planner.project, not planner.ledger.result.graph.services
+    project, is_first = planner.project, not planner.recorder.result.graph.services
     scenario = project.add_networks_and_client_container(planner.scenario)
     calls = CallLog(_services_by_container(project), TESTS)
     async with LiveTestbed(cluster, observes=False, is_new=is_first, times_output=False) as testbed:

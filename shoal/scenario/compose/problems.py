@@ -72,7 +72,9 @@ def _validate_with_project_containers(
         for service in project.services_in_dependency_order
         for item in project.containers_of(service).items()
     )
-    whole = replace(whole, compose="", variables={}, place={}, data={}, containers=own | whole.containers)
+    whole = replace(
+        whole, compose="", finding=None, variables={}, place={}, data={}, containers=own | whole.containers
+    )
     in_file = [
         number
         for number, step in enumerate(scenario.timeline)

@@ -51,7 +51,7 @@ class FaultFreeBaseline:
     idle: dict[str, list[Message]] = field(default_factory=dict)
     """The messages of those services while no tests run."""
     workers: tuple[str, ...] = ()
-    """The services that nobody calls, and that take jobs while the tests run."""
+    """The services that take jobs while the tests run, and serve at most reads such as a health check."""
 
 
 def pause_after(failures: int) -> float:
@@ -110,8 +110,10 @@ async def measure_baseline(
     usual = UsualCalls([stage.with_calls(run) for run in runs])
     links = call_graph_edges(stage.calls.connections(), usual)
     used = [link for link in links if link.is_used]
-    uncalled = {link.caller for link in used} - {link.callee for link in used}
-    in_background = uncalled | {site.link.caller for site in usual.sites if not site.is_awaited}
+    serving = {site.link.caller for site in usual.sites if site.is_awaited}
+    serving |= {site.link.callee for site in usual.sites if site.is_write or not site.kind}
+    consumers = {link.caller for link in used} - serving
+    in_background = consumers | {site.link.caller for site in usual.sites if not site.is_awaited}
     busy, idle = await _watch_background(stage, runs, sorted(in_background - {TESTS, options.tester}))
     printed = await stage.run.testbed.read_container_output()
     started = {
@@ -140,7 +142,7 @@ async def measure_baseline(
         workers=tuple(
             service
             for service in busy
-            if service in uncalled and any(job_marks([period], idle[service]) for period in busy[service])
+            if service in consumers and any(job_marks([period], idle[service]) for period in busy[service])
         ),
     )
 

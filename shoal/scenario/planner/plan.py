@@ -117,6 +117,10 @@ class _Planner:
         self._add(Method.KILL, service)
         if service in self._baseline.workers:
             self._add(Method.KILL_DURING_JOB, service)
+        elif any(site.is_blocking and site.link.caller == service for site in self._baseline.usual.sites):
+            self._leave_out(
+                f"whether {service} can lose a job", "Shoal cannot tell its jobs from its other calls"
+            )
         if len(project.containers_of(service)) > 1:
             self._add(Method.KILL_REPLICA, service)
         if not all(is_readable(link) for link in inbound if link.is_used):
@@ -143,7 +147,7 @@ class _Planner:
             is_encrypted = CallProtocol.TLS in link.protocols
             reason = "they use TLS" if is_encrypted else "Shoal cannot read their protocol"
             self._leave_out(f"single calls from {link.caller} to {link.callee}", reason)
-        if link.caller == TESTS or (link.caller in self._testers and not link.is_kept_open):
+        if link.caller == TESTS or link.caller in self._project.idle:
             # A test that calls a front end only fails; an application inside the tests can go wrong.
             if self.is_caller(link.callee):
                 return

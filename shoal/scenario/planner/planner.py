@@ -19,12 +19,13 @@ from shoal.scenario.compose.idle import command_in_service
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.planner.baseline import measure_baseline
 from shoal.scenario.planner.experiment import Experiment, Method
-from shoal.scenario.planner.ledger import Ledger, new_finding
 from shoal.scenario.planner.options import ExperimentProgressListener, TryCommandOptions
 from shoal.scenario.planner.plan import plan_experiments, running_services
 from shoal.scenario.planner.probes import find_health_probes
+from shoal.scenario.planner.recorder import ResultRecorder, new_finding
 from shoal.scenario.planner.replay import confirmations, experiments_to_replay
 from shoal.scenario.planner.stage import ExperimentsStopped, Inconclusive, ProjectUnderTest, Tests
+from shoal.scenario.planner.trials.outages import plan_follow_ups
 from shoal.scenario.planner.trials.recovery import recover
 from shoal.scenario.planner.trials.table import PROCEDURES
 from shoal.scenario.planner.trials.trial import NotMade, Trial
@@ -43,7 +44,7 @@ OUTAGE_SHARES = {Method.LONG_OUTAGE: 1.0, Method.ABSENT_AT_START: 0.5}
 
 
 class FaultExperimentRunner:
-    """Plans and runs the experiments of `shoal try`. Even after an interrupt, ``ledger`` has the results."""
+    """Plans and runs the experiments of `shoal try`. Even after an interrupt, ``recorder`` has a result."""
 
     def __init__(
         self,
@@ -53,7 +54,7 @@ class FaultExperimentRunner:
         progress: ExperimentProgressListener,
     ) -> None:
         self.scenario, self.project, self.options, self._progress = scenario, project, options, progress
-        self.ledger = Ledger(scenario.title, options, progress)
+        self.recorder = ResultRecorder(scenario.title, options, progress)
         self._waiting: list[Trial] = []
         self._is_stage_doubted = False
         """Whether the running project is replaced because an experiment was inconclusive."""
@@ -65,30 +66,35 @@ class FaultExperimentRunner:
                 bench = await self._measure_baseline(partial(self._start_and_check, start), running)
                 await self._run_experiments(bench, self._plan(bench))
         except (ExperimentsStopped, Inconclusive) as error:
-            self.ledger.update(stopped=str(error))
+            self.recorder.update(stopped=str(error))
             if isinstance(error, ExperimentsStopped):
-                self.ledger.update(output=error.output, logs=error.logs)
+                self.recorder.update(output=error.output, logs=error.logs)
         finally:
-            self.ledger.update(lasted_s=round(self.ledger.elapsed_s, 1))
+            self.recorder.update(lasted_s=round(self.recorder.elapsed_s, 1))
 
     @asynccontextmanager
     async def _start_and_check(self, start: StartProject) -> AsyncIterator[ProjectUnderTest]:
         """Start the project. Before it is removed, check its programs' assertions, and Shoal itself."""
         async with start() as stage:
-            self._is_stage_doubted, earlier = False, len(self.ledger.result.rows)
-            yield stage
-            made = [row.name for row in self.ledger.result.rows[earlier:]]
-            for outcome in (await stage.run.check_and_build_result()).checks:
-                if outcome.check == ASSERTIONS_HOLD and outcome.state == "violated":
-                    service = stage.run.docker.containers[outcome.subject].service
-                    self.ledger.add_finding(new_finding("crash", service, outcome.detail), made)
-                elif (
-                    outcome.check == SHOAL_IS_SOUND.check
-                    and outcome.state != "held"
-                    and not self._is_stage_doubted
-                ):
-                    row = ExperimentResultRow(service="Shoal", fault="its own trouble", effect="undecided")
-                    self.ledger.add_row(replace(row, reasons=(outcome.detail,)))
+            self._is_stage_doubted, earlier = False, len(self.recorder.result.rows)
+            try:
+                yield stage
+            except ExperimentsStopped:
+                if self.recorder.result.rows[earlier:]:
+                    await self._check_stage(stage, earlier)
+                raise
+            await self._check_stage(stage, earlier)
+
+    async def _check_stage(self, stage: ProjectUnderTest, first_row: int) -> None:
+        made = [row.name for row in self.recorder.result.rows[first_row:]]
+        for outcome in (await stage.run.check_and_build_result()).checks:
+            is_own_trouble = outcome.check == SHOAL_IS_SOUND.check and outcome.state != "held"
+            if outcome.check == ASSERTIONS_HOLD and outcome.state == "violated":
+                service = stage.run.docker.containers[outcome.subject].service
+                self.recorder.add_finding(new_finding("crash", service, outcome.detail), made)
+            elif is_own_trouble and not self._is_stage_doubted:
+                row = ExperimentResultRow(service="Shoal", fault="its own trouble", effect="undecided")
+                self.recorder.add_row(replace(row, reasons=(outcome.detail,)))
 
     async def _measure_baseline(self, start: StartProject, running: AsyncExitStack) -> Workbench:
         stage, say = await running.enter_async_context(start()), self._progress.show_progress
@@ -96,7 +102,7 @@ class FaultExperimentRunner:
         return Workbench(
             project=self.project,
             options=self.options,
-            ledger=self.ledger,
+            recorder=self.recorder,
             say=say,
             start=start,
             running=running,
@@ -113,7 +119,7 @@ class FaultExperimentRunner:
                 )
             except StepFailed as error:
                 raise ExperimentsStopped(str(error)) from None
-            self.ledger.update(command=command)
+            self.recorder.update(command=command)
             container = next(iter(project.containers_of(options.tester)))
             return {"": model.ExecStep(at=Seconds(), container=container, command=command)}
         if options.command:
@@ -121,17 +127,17 @@ class FaultExperimentRunner:
                 "": model.ExecStep(at=Seconds(), command=options.command, local=True, folder=options.folder)
             }
         probes = await find_health_probes(stage, project, options.start_limit_s)
-        self.ledger.add_notes(f"without your tests, this checks less; it has used only: {', '.join(probes)}")
+        self.recorder.add_notes(
+            f"without your tests, this checks less; it has used only: {', '.join(probes)}"
+        )
         return probes
 
     def _plan(self, bench: Workbench) -> list[Experiment]:
-        options, project, ledger, baseline = self.options, self.project, self.ledger, bench.baseline
+        options, project, recorder, baseline = self.options, self.project, self.recorder, bench.baseline
         services = project.services_in_dependency_order
         hosts = {name: tuple(project.hosts_of(name)) for name in services if project.hosts_of(name)}
-        ledger.update(graph=CallGraph(services=hosts, links=baseline.links))
+        recorder.update(graph=CallGraph(services=hosts, links=baseline.links))
         unseen = [name for name in hosts if services[name].get("network_mode") == "host"]
-        for name in unseen:
-            ledger.add_gap(f"the calls of {name}", "it uses its host's network")
         if not bench.stage.calls.is_complete_since(baseline.usual.runs[0].began):
             raise ExperimentsStopped("the tests cause too many calls to log them all: choose fewer tests")
         is_reached = any(link.caller == TESTS for link in baseline.links)
@@ -141,7 +147,7 @@ class FaultExperimentRunner:
                 "point them at localhost:PORT, switch off their cache, or run them in a service with --in"
             )
         if bench.stage.junit and bench.stage.junit.problem:
-            ledger.add_notes(bench.stage.junit.problem)
+            recorder.add_notes(bench.stage.junit.problem)
         _report_missing_restart_policies(bench)
         plan = plan_experiments(project, baseline, options)
         if not plan.experiments:
@@ -151,23 +157,25 @@ class FaultExperimentRunner:
         tried = {experiment.site.link for experiment in plan.experiments if experiment.site}
         for site in baseline.usual.sites:
             if site.link in tried:
-                ledger.measure(site)
+                recorder.measure(site)
+        for name in unseen:
+            recorder.add_gap(f"the calls of {name}", "it uses its host's network")
         for gap in plan.not_tested:
-            ledger.add_gap(gap.what, gap.because)
+            recorder.add_gap(gap.what, gap.because)
         return plan.experiments
 
     async def _run_experiments(self, bench: Workbench, experiments: Sequence[Experiment]) -> None:
-        ledger, options = self.ledger, self.options
-        ledger.update(left_out=tuple(experiment.name for experiment in experiments))
+        recorder, options = self.recorder, self.options
+        recorder.update(left_out=tuple(experiment.name for experiment in experiments))
         guesses_s = [
             OWN_S + 2 * bench.baseline.took_s + options.outage_s * OUTAGE_SHARES.get(experiment.method, 0.0)
             for experiment in experiments
         ]
         for done, experiment in enumerate(experiments):
-            left_s = options.budget_s - ledger.elapsed_s
+            left_s = options.budget_s - recorder.elapsed_s
             if experiment.method is not Method.HOLD_REPLY or left_s < guesses_s[done]:
                 await self._finish_waiting_trials(bench)
-            if options.replayed is not None and confirmations(options.replayed, ledger.result):
+            if options.replayed is not None and confirmations(options.replayed, recorder.result):
                 return
             if left_s < guesses_s[done]:
                 raise ExperimentsStopped(
@@ -184,7 +192,7 @@ class FaultExperimentRunner:
             trial = Trial(bench, experiment, experiment.blank_result_row)
             try:
                 if not await _carry_out(trial):
-                    self.ledger.take_off_plan(experiment.name)
+                    self.recorder.take_off_plan(experiment.name)
                     return
                 break
             except Inconclusive as error:
@@ -196,15 +204,21 @@ class FaultExperimentRunner:
         if trial.is_waiting:
             self._waiting.append(trial)
         else:
-            self.ledger.add_row(trial.finished_row())
+            self.recorder.add_row(trial.finished_row())
+        for follow_up in plan_follow_ups(trial):
+            await self._run_experiment(bench, follow_up)
 
     async def _finish_waiting_trials(self, bench: Workbench) -> None:
         if bench.waits:
             await bench.finish_waits()
             if self._waiting and not bench.is_spoiled:
-                await recover(self._waiting[-1])
+                try:
+                    await recover(self._waiting[-1])
+                except Inconclusive as error:
+                    bench.is_spoiled = True
+                    self._waiting[-1].leave_undecided(str(error))
         while self._waiting:
-            self.ledger.add_row(self._waiting.pop(0).finished_row())
+            self.recorder.add_row(self._waiting.pop(0).finished_row())
 
 
 async def _carry_out(trial: Trial) -> bool:
@@ -218,7 +232,7 @@ async def _carry_out(trial: Trial) -> bool:
             await PROCEDURES[experiment.method](trial)
     except NotMade as reason:
         if str(reason):
-            bench.ledger.add_gap(f'"{experiment.name}"', str(reason))
+            trial.add_gap(f'"{experiment.name}"', str(reason))
             await recover(trial)
         return bool(trial.row.findings) or trial.finished_row().effect == "undecided"
     if bench.options.fail_on == "fails":
@@ -233,4 +247,4 @@ def _report_missing_restart_policies(bench: Workbench) -> None:
         policy = restart_policy(bench.project.services_in_dependency_order[service])
         if policy == "no" and (not chosen or service in chosen):
             summary = f"{service} has no restart policy, so it stays down after a crash or a reboot."
-            bench.ledger.add_finding(new_finding("no-restart-policy", service, summary), ())
+            bench.recorder.add_finding(new_finding("no-restart-policy", service, summary), ())

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding
 from shoal.scenario.planner.experiment import Experiment, Method
-from shoal.scenario.planner.ledger import BROKEN_KINDS
 from shoal.scenario.planner.options import TryCommandOptions
+from shoal.scenario.planner.recorder import BROKEN_KINDS
 from shoal.scenario.results.experiments import TryCommandResult
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.schema import model
@@ -103,7 +103,9 @@ def confirmations(finding: SavedFinding, result: TryCommandResult) -> list[str]:
     return [
         " ".join([found.summary, *found.evidence, found.remedy])
         for found in result.findings
-        if found.kind in kinds and found.service == finding.service
+        if found.kind in kinds
+        and found.service == finding.service
+        and (not finding.callee or found.callee in ("", finding.callee))
     ]
 
 
@@ -114,9 +116,7 @@ def outcome_of_replay(finding: SavedFinding, result: TryCommandResult) -> CheckO
         return claim.violated(
             Finding("check", confirmed[0], result.lasted_s, subject=finding.service, cause=finding.kind)
         )
-    reasons = list(result.verdict.undecided)
-    if (
-        finding.kind not in BROKEN_KINDS or not result.rows
-    ):  # a gap beside a recovery concerns another service
-        reasons += [f"not tested: {gap.what}, because {gap.because}" for gap in result.not_tested]
+    # The gaps of the experiments that only prepare the finding do not matter.
+    gaps = [gap for gap in result.not_tested if gap.experiment not in finding.experiments[1:-1]]
+    reasons = [*result.verdict.undecided, *(f"not tested: {gap.what}, because {gap.because}" for gap in gaps)]
     return claim.unchecked(*reasons) if reasons else claim.held()

@@ -11,8 +11,8 @@ from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.planner.baseline import FaultFreeBaseline, pause_after, wait_until_tests_pass
 from shoal.scenario.planner.evidence.runs import Link, UserTestsResult
 from shoal.scenario.planner.experiment import Experiment
-from shoal.scenario.planner.ledger import Ledger
 from shoal.scenario.planner.options import TryCommandOptions
+from shoal.scenario.planner.recorder import ResultRecorder
 from shoal.scenario.planner.stage import POLL_S, ExperimentsStopped, ProjectUnderTest
 from shoal.scenario.worlds.calls import Connection
 
@@ -30,7 +30,7 @@ class Workbench:
 
     project: DeployableComposeProject
     options: TryCommandOptions
-    ledger: Ledger
+    recorder: ResultRecorder
     say: Callable[[str], None]
     start: StartProject
     running: AsyncExitStack
@@ -77,7 +77,8 @@ class Workbench:
             return run
         if skipped := usual.skipped_tests(run):
             return replace(run, problem="tests have skipped themselves", failed_tests=skipped)
-        if run.passed_tests is None and usual.has_given_up_early(run):
+        are_requests_known = self.options.tester in ("", *self.project.idle)  # else a server makes some
+        if are_requests_known and run.passed_tests is None and usual.has_given_up_early(run):
             await stage.sleep(POLL_S)  # the log can be late
             run = stage.with_calls(run)
             if usual.has_given_up_early(run):

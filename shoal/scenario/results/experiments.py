@@ -98,8 +98,7 @@ class TryCommandResult(msgspec.Struct, frozen=True, kw_only=True):
     """The name of the project."""
     command: tuple[str, ...] = ()
     """The user's tests; empty if health checks and HTTP ports took their place."""
-    findings: tuple[TryFinding, ...] = msgspec.field(name="found", default=())
-    """In JSON, the key `findings` belongs to the verdict, as for every command."""
+    findings: tuple[TryFinding, ...] = ()
     calls: tuple[CallProfile, ...] = ()
     not_tested: tuple[NotTested, ...] = ()
     graph: CallGraph = CallGraph()

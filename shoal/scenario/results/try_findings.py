@@ -83,3 +83,5 @@ class NotTested(msgspec.Struct, frozen=True):
 
     what: str
     because: str
+    experiment: str = ""
+    """The first experiment that has left this gap; "" if the plan has."""

@@ -47,6 +47,8 @@ class SavedFinding(Struct, frozen=True, kw_only=True):
     """The kind of the finding, such as `unsafe-retry`. With `fails`, any failure of the tests counts."""
     service: str
     """The service that is at fault."""
+    callee: str = ""
+    """The service that it calls, if the finding concerns one link."""
     experiments: tuple[str, ...] = ()
     """The names of the experiments, in the order in which they run."""
     tests_service: str = ""

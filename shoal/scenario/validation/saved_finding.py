@@ -40,5 +40,10 @@ def finding_problems(scenario: model.Scenario) -> Iterator[Problem]:
 
 def _is_plain_test_command(step: model.AnyStep, *, is_local: bool) -> bool:
     return isinstance(step, model.ExecStep) and step == model.ExecStep(
-        at=Seconds(), command=step.command, folder=step.folder, container=step.container, local=is_local
+        at=Seconds(),
+        id=step.id,
+        command=step.command,
+        folder=step.folder,
+        container=step.container,
+        local=is_local,
     )

@@ -139,7 +139,7 @@ export function showExperiments(tried, notice = "") {
       ${sentence.includes(tried.stopped) ? nothing : html`<p class="cost">⚠ ${prose(tried.stopped)}</p>`}
       ${tried.output ? html`<pre class="box" tabindex="0">${tried.output}</pre>` : nothing}
       ${tried.logs ? html`<pre class="box" tabindex="0">${tried.logs}</pre>` : nothing}
-      ${tried.found.length ? html`<section class="box" aria-label="Findings"><h2>Findings</h2>${tried.found.map((finding) => findingOf(page, finding))}</section>` : nothing}
+      ${tried.findings.length ? html`<section class="box" aria-label="Findings"><h2>Findings</h2>${tried.findings.map((finding) => findingOf(page, finding))}</section>` : nothing}
       ${callsOf(tried.calls)}
       ${tried.not_tested.length ? html`<section class="box" aria-label="Not tested"><h2>Not tested</h2>${tried.not_tested.map((gap) => html`<p>${gap.what}, because ${prose(gap.because)}</p>`)}</section>` : nothing}
       ${graphOf(tried)} ${rows.length ? tableOf(rows) : nothing}

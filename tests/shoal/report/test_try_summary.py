@@ -54,7 +54,7 @@ def test_errors_lead_and_equal_warnings_share_an_entry():
         "",
         "FAILED: 1 error, 2 warnings in 1 experiment, in 0 s; not everything was tested",
     ]
-    assert as_json(FOUND)["found"][2]["id"] == ERROR.id
+    assert as_json(FOUND)["findings"][2]["id"] == ERROR.id
 
 
 def test_a_hundred_kinds_of_call_take_a_few_lines():

@@ -22,7 +22,7 @@ def try_project(run: Run) -> Tried:
     began = time.monotonic()
     tried = run.try_project()
     lines = [f"{run}, after {time.monotonic() - began:.0f} s: {tried.gap or 'complete'}"]
-    lines += [f"{found.severity:9} {found.id}: {found.summary}" for found in tried.found]
+    lines += [f"{found.severity:9} {found.id}: {found.summary}" for found in tried.findings]
     lines += [f"undecided {entry}" for entry in tried.undecided if entry != tried.stopped]
     click.echo("\n  ".join(lines))
     return tried

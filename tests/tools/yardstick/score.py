@@ -23,7 +23,7 @@ class Found(msgspec.Struct, frozen=True):
 class Tried(msgspec.Struct, frozen=True):
     """The part of `shoal try --json` that is scored."""
 
-    found: tuple[Found, ...]
+    findings: tuple[Found, ...]
     stopped: str = ""
     left_out: tuple[str, ...] = ()
     undecided: tuple[str, ...] = ()
@@ -47,12 +47,12 @@ class Score(msgspec.Struct, frozen=True):
 
 def score(bug: Bug, buggy: Tried, repaired: Tried | None) -> Score:
     """Look for a finding that fits the bug, and that a complete run of the repair does not get."""
-    fitting = [found for found in buggy.found if found.service == bug.service and found.kind in bug.kinds]
+    fitting = [found for found in buggy.findings if found.service == bug.service and found.kind in bug.kinds]
     if not fitting:
         return Score(False, buggy.gap or f"{bug.service} has no finding {' or '.join(bug.kinds)}")
     if repaired is None:
         return Score(False, f"{fitting[0].id} fits, but the repair was not run")
-    shared = {found.id for found in repaired.found}
+    shared = {found.id for found in repaired.findings}
     if not (own := [found for found in fitting if found.id not in shared]):
         return Score(False, f"the repair also gets {fitting[0].id}")
     if repaired.gap:
@@ -66,7 +66,7 @@ def score(bug: Bug, buggy: Tried, repaired: Tried | None) -> Score:
 def false_errors(project: Project, repaired: Tried) -> list[Found]:
     """Return the errors of a repair, without the other bugs that it is known to have."""
     known = {(other.service, other.kind) for other in project.other_bugs}
-    errors = [found for found in repaired.found if found.severity == "error"]
+    errors = [found for found in repaired.findings if found.severity == "error"]
     return [found for found in errors if (found.service, found.kind) not in known]
 
 

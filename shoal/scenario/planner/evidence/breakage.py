@@ -77,8 +77,10 @@ def rank_suspects(
 
 
 def failure_signature(run: UserTestsResult, usual: UsualCalls) -> frozenset[object]:
-    """Return what equal failures share: the failed tests, and the answers that the tests have got."""
-    answers = ((usual.key_of(call), call.outcome, call.status) for call in run.requests)
+    """Return what equal failures share: the failed tests, and the answers to requests at every tier."""
+    awaited = {(site.link, site.kind) for site in usual.sites if site.is_awaited}
+    calls = [*run.requests, *(call for call in run.calls if usual.key_of(call) in awaited)]
+    answers = ((usual.key_of(call), call.outcome, call.status) for call in calls)
     return frozenset([*run.failed_tests, *answers])
 
 

@@ -11,6 +11,8 @@ from shoal.node.model.call_protocols import CallProtocol
 from shoal.scenario.planner.evidence.runs import (
     UserTestsResult,
     ancestors_of,
+    encloses,
+    is_troubled,
     is_work,
     link_of,
     parent_of,
@@ -48,9 +50,11 @@ def repetitions_of(call: Call, calls: Sequence[Call], usual: UsualCalls) -> list
     A retry can carry a new key, so equal bytes are not required. It is then a call that the request
     does not make without a fault.
     """
-    site = usual.site_of(call)
     inbound = [other for other in calls if other.callee == call.caller]
-    parent = parent_of(call, inbound) if site is None or site.is_awaited else None
+    parent = parent_of(call, inbound)
+    site = usual.site_of(call, parent)
+    if site is not None and not site.is_awaited:
+        parent = None
     siblings = [
         other
         for other in calls
@@ -101,7 +105,12 @@ def has_definite_answer(retry: Retry, run: UserTestsResult, usual: UsualCalls) -
         return retry.second.outcome == "ok"
     if any(map(usual.is_in_trouble, requests)):
         return False
-    return all(map(usual.is_usual_answer, requests)) or verb_of(retry.first.kind) not in IDEMPOTENT_VERBS
+    unusual = [request for request in requests if not usual.is_usual_answer(request)]
+    if not unusual:
+        return True
+    if any(verb_of(call.kind) in IDEMPOTENT_VERBS for call in (retry.first, *unusual)):
+        return False
+    return any(request.outcome == "refused" for request in unusual)  # 200 in place of 201 says "done already"
 
 
 def count_attempts(hit: Call, calls: Sequence[Call], usual: UsualCalls) -> Attempts:
@@ -126,8 +135,13 @@ def is_retry_storm(attempts: Attempts, site: CallSite, run_s: float) -> bool:
 def request_reported_as_done(run: UserTestsResult, fault: str, usual: UsualCalls) -> Call | None:
     """Return the request that got its usual status although its write was lost, if the tests then failed."""
     hits = run.hits_of(fault)
-    if not (hits and run.problem) or any(map(usual.is_in_trouble, run.requests)):
+    if not (hits and run.problem):
         return None
+    # A later request may fail for lack of the data. It must not fail because the link is still broken.
+    answered = [call for call in run.calls if link_of(call) == link_of(hits[0]) and not is_troubled(call)]
+    for request in filter(usual.is_in_trouble, run.requests):
+        if encloses(request, hits[0]) or not any(encloses(request, call) for call in answered):
+            return None
     if find_retry(hits[0], run.calls, usual) is not None:
         return None
     parents = [parent_of(hit, run.calls) for hit in hits]

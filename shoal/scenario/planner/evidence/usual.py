@@ -92,9 +92,11 @@ class UsualCalls:
         """Return whether the callee has failed to serve a call, which it serves without a fault."""
         return is_troubled(call) and not self.is_usual_answer(call)
 
-    def site_of(self, call: Call) -> CallSite | None:
-        """Return the first site that makes calls of this kind."""
-        return next((site for site in self.sites if (site.link, site.kind) == self.key_of(call)), None)
+    def site_of(self, call: Call, parent: Call | None = None) -> CallSite | None:
+        """Return the first site that makes calls of this kind, if possible for requests like ``parent``."""
+        key, parent_kind = self.key_of(call), self.kind_of(parent) if parent else ""
+        sites = [site for site in self.sites if (site.link, site.kind) == key]
+        return min(sites, key=lambda site: site.parent != parent_kind, default=None)
 
     def skipped_tests(self, run: UserTestsResult) -> tuple[str, ...]:
         """Return the tests that pass without a fault, but that a run's JUnit file does not list as passed."""

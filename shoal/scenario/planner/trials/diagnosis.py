@@ -15,9 +15,9 @@ from shoal.scenario.planner.evidence.breakage import (
 )
 from shoal.scenario.planner.evidence.runs import Link, UserTestsResult, describe_failure, link_of
 from shoal.scenario.planner.experiment import Method
-from shoal.scenario.planner.ledger import new_finding
 from shoal.scenario.planner.new_lines import unusual_log_lines
 from shoal.scenario.planner.plan import running_services
+from shoal.scenario.planner.recorder import new_finding
 from shoal.scenario.planner.trials.exits import ailing_containers
 from shoal.scenario.planner.trials.leftovers import (
     excuse_leftovers,
@@ -138,7 +138,11 @@ async def _restart_until_repaired(trial: Trial, breakage: _Breakage) -> tuple[li
     """Return the services whose restart has not helped, and the service whose restart has, if any."""
     bench, stage = trial.bench, trial.stage
     suspects = rank_suspects(
-        running_services(bench.project, bench.baseline, bench.options.tester),
+        [
+            name
+            for name in running_services(bench.project, bench.baseline, "")
+            if name not in bench.project.idle
+        ],
         breakage.symptoms,
         [Link(link.caller, link.callee) for link in bench.baseline.links],
         {*trial.experiment.services, *breakage.moved},
@@ -217,7 +221,7 @@ def _report_culprit(
     if kind == "stale-address" and link in breakage.reconnected:
         kind = "stays-broken"
     missing = sorted(call for other, call in symptoms.missing if other == link and call)
-    evidence = [breakage.observation]
+    evidence = [f"{breakage.observation} If it needs longer, raise --settle."]
     if missing:
         more = f" and {len(missing) - RECENT_RUNS} more" if missing[RECENT_RUNS:] else ""
         calls = ", ".join(missing[:RECENT_RUNS]) + more
@@ -235,8 +239,13 @@ def _report_culprit(
         control_calls=control_calls,
         log_lines=tuple(line for line in breakage.lines if line.who in bench.containers_of([culprit])),
     )
-    trial.may_hide_more = bool(innocent) and not bench.ledger.knows(finding.id)
-    trial.report(finding, breakage.last, "stays broken", breakage.earlier if kind == "stays-broken" else ())
+    trial.may_hide_more = bool(innocent) and not bench.recorder.knows(finding.id)
+    trial.report(
+        finding,
+        breakage.last,
+        "stays broken",
+        () if kind in ("stale-address", "start-order") else breakage.earlier,
+    )
 
 
 def _report_damage(trial: Trial, breakage: _Breakage) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from shoal.scenario.planner.experiment import Method
-from shoal.scenario.planner.ledger import new_finding
+from shoal.scenario.planner.recorder import new_finding
 from shoal.scenario.planner.trials.trial import Trial
 from shoal.scenario.worlds.exits import FATAL_SIGNALS, ProgramExit
 

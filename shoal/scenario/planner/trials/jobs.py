@@ -15,7 +15,7 @@ from shoal.scenario.planner.evidence.jobs import (
     messages_of,
 )
 from shoal.scenario.planner.evidence.runs import UserTestsResult, describe_failure
-from shoal.scenario.planner.ledger import new_finding
+from shoal.scenario.planner.recorder import new_finding
 from shoal.scenario.planner.stage import UNTIL_HEALED
 from shoal.scenario.planner.trials.recovery import recover, restore
 from shoal.scenario.planner.trials.trial import HANG_S, NotMade, Trial, all_calls, in_background
@@ -55,7 +55,7 @@ async def kill_during_job(trial: Trial) -> None:
 
     if not run.problem:
         if not (is_unfinished or is_taken_again()):
-            bench.ledger.add_gap(f"whether {worker} can lose a job", "its job was over before the kill")
+            trial.add_gap(f"whether {worker} can lose a job", "its job was over before the kill")
         await recover(trial)
         return
     patience_s = PATIENCE_FACTOR * bench.options.outage_s + bench.start_time_s([worker])

@@ -42,5 +42,5 @@ async def interrupt_tests_harmlessly(trial: Trial) -> None:
 
 def excuse_leftovers(trial: Trial) -> None:
     """Record that the tests' own leftovers hide whether the application has recovered."""
-    trial.bench.ledger.add_gap(f'the recovery from "{trial.experiment.name}"', LEFTOVERS)
+    trial.add_gap(f'the recovery from "{trial.experiment.name}"', LEFTOVERS)
     trial.bench.is_spoiled = True

@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from shoal.node.chaos.faults import PORTS_MAX, Direction, IpProtocol
 from shoal.node.chaos.kinds import Flows, Mode
 from shoal.scenario.planner.evidence.runs import Link, link_of
-from shoal.scenario.planner.experiment import Method
+from shoal.scenario.planner.experiment import Experiment, Method
 from shoal.scenario.planner.plan import running_services
-from shoal.scenario.planner.stage import UNTIL_HEALED, Inconclusive
+from shoal.scenario.planner.stage import POLL_S, UNTIL_HEALED, Inconclusive
 from shoal.scenario.planner.trials.exits import error_exits
 from shoal.scenario.planner.trials.recovery import recover
 from shoal.scenario.planner.trials.trial import HANG_S, RUNS_MAX, UNTOUCHED, Trial, in_background
@@ -22,9 +22,12 @@ FAULT_S_MIN, FAULT_RUNS_MAX = 1.5, 8
 """A short fault lasts at least this long. Quick tests run several times in it, so that leaks add up."""
 DELAY_S = 0.3
 """A slow link adds this time in each direction."""
-RESTARTS = 3
+RESTARTS_MIN, RESTARTS_MAX = 3, 10
+"""Callers that reconnect in the background get more restarts, because their bugs are often races."""
 RECONNECT_S, RESUME_S = 8.0, 1.5
 """How long a repeated restart waits for the callers to connect again, and then for them to resume work."""
+RESTARTS_SHARE = 0.75
+"""The part of `--outage` after which no further restart begins."""
 START_SHARE = 0.55
 """The part of `--outage` for which a starting caller lacks its callee. Many drivers try for 30 s."""
 
@@ -38,7 +41,7 @@ async def interrupt_service(trial: Trial) -> None:
     step_class = model.PauseStep if method is Method.FREEZE else model.KillStep
     fault = await trial.inject(step_class(containers=away, **UNTIL_HEALED))
     await _test_and_heal(trial, fault, away, bench.options.outage_s if method is Method.LONG_OUTAGE else 0.0)
-    await bench.wait_until_listening(trial.experiment.services)
+    await _wait_for_targets(trial)
     await recover(trial)
 
 
@@ -49,7 +52,7 @@ async def move_services(trial: Trial) -> None:
         await trial.heal(
             await trial.inject(model.KillStep(containers=containers, new_address=True, **UNTIL_HEALED))
         )
-    await trial.bench.wait_until_listening(trial.experiment.services)
+    await _wait_for_targets(trial)
     await recover(trial)
 
 
@@ -64,8 +67,7 @@ async def lose_host(trial: Trial) -> None:
     await stage.run.wait_for_recovery()
     down = await stage.exit_codes()  # a missing restart policy has its own warning
     await stage.restart([name for name in away if name in down])
-    await bench.wait_until_listening(trial.experiment.services)
-    trial.healed = stage.now()
+    await _wait_for_targets(trial)
     await recover(trial)
 
 
@@ -73,23 +75,34 @@ async def restart_repeatedly(trial: Trial) -> None:
     """Kill a server several times, each time after its callers have connected again."""
     bench, stage, service = trial.bench, trial.stage, trial.experiment.service
     expected = {link for link in bench.baseline.connects_after_s if link in _links_to_targets(trial)}
+    polls = {
+        (site.link, site.kind) for site in trial.usual.sites if site.is_blocking and site.link in expected
+    }
 
     def not_yet_connected() -> set[Link]:
         new = [flow for flow in stage.calls.connections() if flow.opened >= killed and flow.is_accepted]
         return expected - set(map(link_of, new))
 
-    for _ in range(RESTARTS):
+    def has_resumed() -> bool:
+        return polls <= set(map(trial.usual.key_of, stage.calls.calls_between(trial.healed)))
+
+    for done in range(RESTARTS_MAX):
+        is_long = stage.now() >= trial.began + RESTARTS_SHARE * bench.options.outage_s
+        if done >= RESTARTS_MIN and (is_long or not expected):
+            break
         killed = stage.now()
         await trial.heal(
             await trial.inject(model.KillStep(containers=bench.containers_of([service]), **UNTIL_HEALED))
         )
         await bench.wait_until_listening([service])
         await stage.wait_until(lambda: not not_yet_connected(), RECONNECT_S)
-        if not_yet_connected() or not expected:  # these callers connect only for a request
-            expected -= not_yet_connected()
-            await trial.run_tests()
-        else:
-            await stage.sleep(RESUME_S)
+        missing = not_yet_connected()
+        are_tests_slow = bench.baseline.took_s > RESUME_S
+        if are_tests_slow and polls and not missing and await stage.wait_until(has_resumed, RESUME_S, POLL_S):
+            continue
+        expected -= missing  # these callers connect only for a request
+        if (await trial.run_tests()).problem and (await trial.run_tests()).problem:
+            break
     await recover(trial)
 
 
@@ -117,7 +130,7 @@ async def start_without_callees(trial: Trial) -> None:
         trial.restarted - {link.caller for link in links if link in delays}, RECONNECT_S
     )
     await _test_and_heal(trial, fault, servers)
-    await bench.wait_until_listening(trial.experiment.services)
+    await _wait_for_targets(trial)
     down = await stage.exit_codes()
     await stage.restart([name for name in callers if name in down])
     await recover(trial)
@@ -131,6 +144,26 @@ async def impair_link(trial: Trial) -> None:
             await recover(trial)
             return
     raise Inconclusive(UNTOUCHED)
+
+
+async def _wait_for_targets(trial: Trial) -> None:
+    await trial.bench.wait_until_listening(trial.experiment.services)
+    trial.listening = trial.stage.now()
+
+
+def plan_follow_ups(trial: Trial) -> list[Experiment]:
+    """Return single experiments for the servers of a group whose common caller has exited or broken.
+
+    Its restart has also repaired whatever the absence of its other servers did to it.
+    """
+    bench = trial.bench
+    broken = {found.service for found in bench.recorder.result.findings if found.id in trial.row.findings}
+    servers: set[str] = set()
+    for caller in broken | set(map(bench.service_of, trial.row.exits)):
+        callees = {link.callee for link in _links_to_targets(trial) if link.caller == caller}
+        if len(callees) > 1:
+            servers |= callees
+    return [Experiment(trial.experiment.method, (server,)) for server in sorted(servers)]
 
 
 def _links_to_targets(trial: Trial) -> list[Link]:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import asyncio
 
-from shoal.node.chaos.faults import PORTS_MAX
+from shoal.node.chaos.faults import PORTS_MAX, IpProtocol
 from shoal.node.chaos.kinds import Flows
 from shoal.node.model.call_protocols import CallProtocol
 from shoal.scenario.planner.evidence.runs import Link, UserTestsResult, describe_failure, link_of
-from shoal.scenario.planner.ledger import finding_id, new_finding
+from shoal.scenario.planner.recorder import finding_id, new_finding
 from shoal.scenario.planner.stage import UNTIL_HEALED
 from shoal.scenario.planner.trials.exits import error_exits
 from shoal.scenario.planner.trials.recovery import recover
@@ -82,12 +82,13 @@ async def drop_idle_connections(trial: Trial) -> None:
             await recover(trial)
             raise NotMade("the tests fail after a quiet period even without a fault")
     idle = [flow for flow in bench.idle_connections if link_of(flow) == link and flow.closed is None]
-    if not idle or bench.ledger.knows(finding_id("dead-connection", *link)):
+    if not idle or bench.recorder.knows(finding_id("dead-connection", *link)):
         raise NotMade
     step = PartitionStep(
         containers=bench.containers_of([caller]),
         to=bench.containers_of([callee]),
         ports=tuple(flow.caller_port for flow in idle[:PORTS_MAX]),
+        protocols=(IpProtocol.TCP,),
         flows=Flows.ESTABLISHED,
         **UNTIL_HEALED,
     )

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from shoal.node.containers.restart_policy import BACKOFF_MAX_S
 from shoal.scenario.planner.baseline import pause_after
-from shoal.scenario.planner.evidence.runs import UserTestsResult, link_of
+from shoal.scenario.planner.evidence.breakage import find_symptoms
+from shoal.scenario.planner.evidence.runs import ANSWERED, UserTestsResult, link_of
 from shoal.scenario.planner.experiment import Method
-from shoal.scenario.planner.ledger import BROKEN_KINDS, finding_id
+from shoal.scenario.planner.recorder import BROKEN_KINDS, finding_id
 from shoal.scenario.planner.trials.diagnosis import diagnose, keep_passing, kind_of_breakage
 from shoal.scenario.planner.trials.exits import ailing_containers, error_exits, report_exits
 from shoal.scenario.planner.trials.leftovers import excuse_leftovers, is_known_leftover
@@ -14,6 +15,8 @@ from shoal.scenario.planner.trials.trial import Trial
 from shoal.scenario.results.experiments import TESTS
 from shoal.scenario.results.try_findings import TryFinding
 
+BREAKER_FACTOR = 2.2
+"""A circuit breaker gets this many times `--settle` to close. Common libraries wait for a minute."""
 BUSY_EXTRA_S = 60.0
 """How much longer the tests are repeated while the machine's load may explain their failure."""
 
@@ -74,12 +77,23 @@ async def _is_time_over(trial: Trial, after: list[UserTestsResult]) -> bool:
         started |= {bench.service_of(container) for container, _ in exits}
         limit_s = max(limit_s, min(fault_s, BACKOFF_MAX_S) + bench.start_time_s(started))
     limit_s = max(limit_s, bench.start_time_s(started))
+    if _looks_like_open_breaker(trial, after[-1]):
+        limit_s = max(limit_s, BREAKER_FACTOR * bench.options.settle_s)
     if not after[-1].problem:  # a container is unhealthy until its next health check
         limit_s += BACKOFF_MAX_S
     if trial.excuses_for(after[-1]):
         limit_s += BUSY_EXTRA_S
     # Only a run that begins after the time is over shows that the time was not enough.
-    return len(after) > 1 and after[-1].began >= trial.healed + limit_s
+    return len(after) > 1 and after[-1].began >= max(trial.healed, trial.listening) + limit_s
+
+
+def _looks_like_open_breaker(trial: Trial, run: UserTestsResult) -> bool:
+    """Return whether a service answers its requests without even trying the callee that was in trouble."""
+    opened = [flow for flow in trial.stage.calls.connections() if flow.opened >= run.began]
+    symptoms = find_symptoms([run], opened, trial.usual)
+    answering = {call.callee for call in run.calls if call.outcome in ANSWERED}
+    shunned = symptoms.silent - symptoms.failing
+    return any(link.caller in answering and link.callee in trial.experiment.services for link in shunned)
 
 
 def _has_met_known_damage(trial: Trial) -> bool:
@@ -87,7 +101,7 @@ def _has_met_known_damage(trial: Trial) -> bool:
     unanswered = set()
     for call in trial.stage.calls.calls_between(trial.began):
         finding = finding_id("unsafe-retry", call.caller, call.callee, trial.usual.kind_of(call))
-        if call.is_write and trial.bench.ledger.knows(finding):
+        if call.is_write and trial.bench.recorder.knows(finding):
             if call.outcome != "ok":
                 unanswered.add((finding, call.request_digest))
             elif (finding, call.request_digest) in unanswered:
@@ -100,15 +114,13 @@ async def _restart_known_culprits(trial: Trial, ailing: dict[str, str]) -> bool:
     """Restart the containers that a finding explains, so that other causes show. False if there are none."""
     bench = trial.bench
     await report_exits(trial)
-    known = [finding for finding in bench.ledger.result.findings if _explains_failure(finding, trial)]
+    known = [finding for finding in bench.recorder.result.findings if _explains_failure(finding, trial)]
     containers = {name for name, state in ailing.items() if state == "exited"}
     containers |= set(bench.containers_of(finding.service for finding in known))
     if not containers:
         return False
-    for finding in known:
-        bench.ledger.add_gap(
-            f"whether {finding.service} recovers from similar faults", f"{finding.id} hides that"
-        )
+    for finding in known if bench.options.replayed is None else ():
+        trial.add_gap(f"whether {finding.service} recovers from similar faults", f"{finding.id} hides that")
     culprits = set(map(bench.service_of, containers))
     await bench.wait_until_listening(set(trial.experiment.services) - culprits)
     await trial.stage.restart(sorted(containers))

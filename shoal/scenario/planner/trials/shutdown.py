@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from shoal.scenario.planner.evidence.runs import UserTestsResult, parent_of
-from shoal.scenario.planner.ledger import new_finding
+from shoal.scenario.planner.recorder import new_finding
 from shoal.scenario.planner.trials.recovery import recover
 from shoal.scenario.planner.trials.trial import HANG_S, NotMade, Trial, call_fault_scope, in_background
 from shoal.scenario.schema import model

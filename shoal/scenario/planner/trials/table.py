@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 
 from shoal.scenario.planner.experiment import Method
-from shoal.scenario.planner.trials import jobs, outages, pools, shutdown, timeouts, writes
+from shoal.scenario.planner.trials import failed_calls, jobs, lost_replies, outages, pools, shutdown, timeouts
 from shoal.scenario.planner.trials.trial import Trial
 
 PROCEDURES: dict[Method, Callable[[Trial], Awaitable[None]]] = {
-    Method.LOSE_REPLY: writes.lose_reply,
+    Method.LOSE_REPLY: lost_replies.lose_reply,
     Method.KILL: outages.interrupt_service,
     Method.NEW_ADDRESS: outages.move_services,
-    Method.ANSWER_503: writes.fail_calls,
-    Method.LOSE_REQUEST: writes.fail_calls,
+    Method.ANSWER_503: failed_calls.fail_calls,
+    Method.LOSE_REQUEST: failed_calls.fail_calls,
     Method.QUIET_RESTART: pools.restart_quietly,
     Method.REPEATED_RESTART: outages.restart_repeatedly,
     Method.KILL_DURING_JOB: jobs.kill_during_job,

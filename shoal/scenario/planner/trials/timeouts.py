@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 
+from shoal.scenario.planner.evidence.retries import find_retry
 from shoal.scenario.planner.evidence.runs import UserTestsResult, describe_failure
 from shoal.scenario.planner.evidence.waits import (
     RESUME_S,
@@ -13,7 +14,8 @@ from shoal.scenario.planner.evidence.waits import (
     end_of_wait,
     was_still_waiting,
 )
-from shoal.scenario.planner.ledger import finding_id, new_finding
+from shoal.scenario.planner.recorder import finding_id, new_finding
+from shoal.scenario.planner.trials.lost_replies import judge_retry
 from shoal.scenario.planner.trials.recovery import recover
 from shoal.scenario.planner.trials.trial import (
     RUNS_MAX,
@@ -23,7 +25,6 @@ from shoal.scenario.planner.trials.trial import (
     call_fault_scope,
     in_background,
 )
-from shoal.scenario.planner.trials.writes import judge_retry
 from shoal.scenario.schema.call_fault_steps import HoldReplyStep, LoseRequestStep
 from shoal.scenario.worlds.calls import Call
 
@@ -54,7 +55,7 @@ async def _run_with_held_reply(trial: Trial, step: HoldReplyStep) -> FaultedRun 
     bench, stage = trial.bench, trial.stage
     for _ in range(RUNS_MAX):
         if (
-            bench.ledger.knows(finding_id("no-timeout", *trial.site.link))
+            bench.recorder.knows(finding_id("no-timeout", *trial.site.link))
             or trial.site.link in bench.unmeasurable
         ):
             raise NotMade
@@ -83,7 +84,9 @@ def _end_of_wait(trial: Trial, held: Call, since: float) -> WaitEnd | None:
 def _record_timeout(trial: Trial, held: Call, end: WaitEnd) -> None:
     bench, link = trial.bench, trial.site.link
     field = "timeout_s" if end.is_own_timeout else "waited_s"
-    bench.ledger.measure(trial.site, **{field: round(end.waited_s, 2)})
+    bench.recorder.measure(trial.site, **{field: round(end.waited_s, 2)})
+    if not end.is_own_timeout and held.outcome != "broken":
+        trial.add_gap(f"the timeout of {link.caller} for {link.callee}", "its own caller gave up first")
     bench.reuses_connection[link] = bench.reuses_connection.get(link) or held.connection.closed is None
 
 
@@ -98,15 +101,21 @@ async def _finish_wait(trial: Trial, held: FaultedRun) -> None:
     if end is not None:
         _record_timeout(trial, call, end)
     await trial.heal(held.fault)
-    if end is not None:
-        return
     await stage.sleep(RESUME_S)
+    if end is not None:
+        later = stage.calls.calls_between(held.run.began)
+        if site.is_write and site.is_awaited and find_retry(call, later, trial.usual):
+            what = f"whether {caller} can safely repeat {site.kind} after its timeout"
+            trial.add_gap(what, "the tests gave up first")
+        return
     if not was_still_waiting(call, released, stage.calls.calls_between(held.run.began)):
         what = f"the timeout of {caller} for {callee}"
-        bench.ledger.add_gap(what, "the tests gave up first, and nothing showed whether it still waited")
+        trial.add_gap(what, "the tests gave up first, and nothing showed whether it still waited")
         bench.unmeasurable.add(site.link)
+        if bench.options.fail_on == "hangs":
+            trial.leave_undecided(f"{what} is unknown: give the tests a timeout above {limit_s:g} s")
         return
-    bench.ledger.measure(site, waited_s=limit_s)
+    bench.recorder.measure(site, waited_s=limit_s)
     bench.reuses_connection.setdefault(site.link, False)
     awaited = f"{site.kind} from {callee}" if site.kind else callee
     finding = new_finding(

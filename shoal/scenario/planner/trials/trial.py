@@ -75,6 +75,8 @@ class Trial:
     row: ExperimentResultRow
     began: float = 0.0
     healed: float = 0.0
+    listening: float = 0.0
+    """When the restarted targets accepted connections again."""
     runs: list[UserTestsResult] = field(default_factory=list)
     restarted: set[str] = field(default_factory=set)
     """The services that the experiment has restarted besides its targets."""
@@ -105,7 +107,7 @@ class Trial:
     async def begin(self) -> None:
         """Make sure that the project works, before the experiment or before its control."""
         await self.bench.start_afresh_if_spoiled()
-        self.began = self.healed = self.stage.now()
+        self.began = self.healed = self.listening = self.stage.now()
 
     async def inject(self, step: model.AnyStep) -> str:
         """Begin a fault, and return its id."""
@@ -198,7 +200,11 @@ class Trial:
             self.update_row(failed_tests=failed.failed_tests, output=failed.output)
         self._effect = effect or self._effect
         experiments = [name, *earlier, name] if earlier else [name]
-        self.bench.ledger.add_finding(replace(finding, experiment=name), experiments)
+        self.bench.recorder.add_finding(replace(finding, experiment=name), experiments)
+
+    def add_gap(self, what: str, because: str) -> None:
+        """Record that the experiment has left something untested."""
+        self.bench.recorder.add_gap(what, because, self.experiment.name)
 
     def leave_undecided(self, reason: str) -> None:
         """Record that the experiment can neither accuse the application nor clear it."""

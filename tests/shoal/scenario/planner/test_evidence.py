@@ -43,7 +43,9 @@ def test_a_retry_further_up_is_blamed_on_the_service_that_makes_it():
     assert retries.find_retry(hit, run.calls, usual) == (first, second)
 
 
-@pytest.mark.parametrize(("status", "is_definite"), [("200", True), ("409", True), ("500", False)])
+@pytest.mark.parametrize(
+    ("status", "is_definite"), [("200", True), ("201", False), ("409", True), ("500", False)]
+)
 def test_an_application_that_reports_trouble_has_made_no_claim(status, is_definite):
     retry = retries.Retry(call("web>db", "RPUSH", 1, 2, "broken"), call("web>db", "RPUSH", 3, 4))
     run = run_of(call(">web", "POST /notes", 0, 5, status), *retry)
@@ -57,7 +59,7 @@ def test_an_application_that_reports_trouble_has_made_no_claim(status, is_defini
         ("200", "200", "", False),
         ("202", "404", "failed", False),
         ("503", "404", "failed", False),
-        ("200", "500", "failed", False),
+        ("200", "500", "failed", True),
     ],
 )
 def test_false_success_needs_the_usual_answer_and_a_failed_test(status, later, problem, is_reported):

@@ -1,24 +1,21 @@
-"""Loses the reply or the request of one kind of call, to find unsafe retries and ignored errors."""
+"""Loses the reply to a write, to find retries that are not safe."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import NamedTuple
 
 from shoal.scenario.planner.evidence.jobs import count_marks, messages_of
 from shoal.scenario.planner.evidence.retries import (
     Retry,
-    count_attempts,
     find_retry,
     has_definite_answer,
-    is_retry_storm,
-    request_reported_as_done,
-    was_taken_for_success,
 )
 from shoal.scenario.planner.evidence.runs import UserTestsResult, describe_failure, link_of
 from shoal.scenario.planner.experiment import Method
-from shoal.scenario.planner.ledger import finding_id, new_finding
+from shoal.scenario.planner.recorder import finding_id, new_finding
 from shoal.scenario.planner.stage import Inconclusive
-from shoal.scenario.planner.trials.exits import error_exits, report_exits
+from shoal.scenario.planner.trials.exits import error_exits
 from shoal.scenario.planner.trials.leftovers import (
     excuse_leftovers,
     interrupt_tests_harmlessly,
@@ -27,9 +24,7 @@ from shoal.scenario.planner.trials.leftovers import (
 from shoal.scenario.planner.trials.recovery import recover, restore
 from shoal.scenario.planner.trials.trial import HANG_S, FaultedRun, Trial, all_calls, call_fault_scope
 from shoal.scenario.schema import model
-from shoal.scenario.schema.call_fault_steps import AnswerStep, LoseReplyStep, LoseRequestStep
-
-UNAVAILABLE = 503
+from shoal.scenario.schema.call_fault_steps import LoseReplyStep, LoseRequestStep
 
 
 class _Harm(NamedTuple):
@@ -62,7 +57,7 @@ async def judge_retry(
     await bench.finish_waits()
     await _get_over(trial, harm, first)
     call, kind = harm.retry.first, trial.usual.kind_of(harm.retry.first)
-    if bench.ledger.knows(known := finding_id("unsafe-retry", call.caller, call.callee, kind)):
+    if bench.recorder.knows(known := finding_id("unsafe-retry", call.caller, call.callee, kind)):
         trial.update_row(reasons=(f"it has set off {known} again",))
         return
     if bench.is_spoiled and await _fails_as_on_leftovers(trial, harm):
@@ -73,7 +68,7 @@ async def judge_retry(
     control = await trial.run_with_call_fault(control_step, patience_s)
     if control.run.problem or (harm.failed is not first.run and (await trial.run_tests()).problem):
         what = f"whether {call.caller} can safely repeat {kind} to {call.callee}"
-        bench.ledger.add_gap(what, "the tests also fail if it arrives only once")
+        trial.add_gap(what, "the tests also fail if it arrives only once")
         await recover(trial)
         return
     second = await trial.run_with_call_fault(step, patience_s)
@@ -105,7 +100,7 @@ async def _harm_of_retry(trial: Trial, faulted: FaultedRun) -> _Harm | None:
         done = count_marks(messages_of(service, all_calls(trial.stage), run.began, trial.stage.now()))
         if trial.bench.baseline.marks[service] - done and not _has_usual_duration(trial, run):
             what = f"whether {service} can safely repeat {trial.site.kind} to {retry.first.callee}"
-            trial.bench.ledger.add_gap(what, "the tests gave up before the job was done")
+            trial.add_gap(what, "the tests gave up before the job was done")
             return None
     return _Harm(retry, run)
 
@@ -131,7 +126,9 @@ async def _fails_as_on_leftovers(trial: Trial, harm: _Harm) -> bool:
     if has_read_result or first.request_digest != second.request_digest:
         return False
     await interrupt_tests_harmlessly(trial)
-    return is_known_leftover(trial, harm.failed)
+    return is_known_leftover(
+        trial, replace(harm.failed, calls=[call for call in harm.failed.calls if call is not first])
+    )
 
 
 def _report_unsafe_retry(trial: Trial, harm: _Harm, run: UserTestsResult, control: UserTestsResult) -> None:
@@ -163,94 +160,3 @@ def _report_unsafe_retry(trial: Trial, harm: _Harm, run: UserTestsResult, contro
         control_calls=trial.shown_calls(control),
     )
     trial.report(finding, harm.failed, None if harm.failed is run else "stays broken")
-
-
-async def fail_calls(trial: Trial) -> None:
-    """Make each call of one kind fail before it arrives, and see what the caller makes of that."""
-    bench, site = trial.bench, trial.site
-    scope = call_fault_scope(bench, site)
-    is_answered = trial.experiment.method is Method.ANSWER_503
-    step = AnswerStep(status=UNAVAILABLE, **scope) if is_answered else LoseRequestStep(**scope)
-    first = await trial.run_with_call_fault(step)
-    _measure_retries(trial, first)
-    is_suspect = site.is_write and site.is_awaited and await _is_success_without_write(trial, first)
-    if not is_suspect:
-        await recover(trial)
-        return
-    await restore(trial)
-    if bench.ledger.knows(finding_id("false-success", *site.link, site.kind)):
-        return
-    await trial.begin()
-    control = await trial.run_tests()
-    second = await trial.run_with_call_fault(step)
-    request = request_reported_as_done(second.run, second.fault, trial.usual)
-    if control.problem or request is None:
-        raise Inconclusive(f"{site.link.caller} reported success without {site.kind} once, but not again")
-    trial.require_sound(second.run)
-    (caller, callee), failure = site.link, describe_failure(second.run)
-    how = f"gets status {UNAVAILABLE}" if is_answered else "is lost"
-    finding = new_finding(
-        "false-success",
-        caller,
-        f"{caller} reports success although its {site.kind} to {callee} {how}. Then {failure}.",
-        callee,
-        site.kind,
-        evidence=(
-            f"{caller} answered {trial.usual.kind_of(request)} with {request.status or 'success'} "
-            f"in 2 of 2 tries. The write had not arrived {bench.options.settle_s:g} s after the fault.",
-            "Control: the tests passed in between, when the write arrived.",
-        ),
-        calls=trial.shown_calls(second.run),
-        control_calls=trial.shown_calls(control),
-    )
-    trial.report(finding, second.run)
-    await restore(trial)
-
-
-def _measure_retries(trial: Trial, faulted: FaultedRun) -> None:
-    bench, site, run = trial.bench, trial.site, faulted.run
-    attempts = count_attempts(faulted.hit, run.calls, trial.usual)
-    has_arrived = find_retry(faulted.hit, run.calls, trial.usual) is not None
-    bench.ledger.measure(
-        site,
-        retries=attempts.made - 1,
-        retry_pause_s=None if attempts.pause_s is None else round(attempts.pause_s, 3),
-        is_optional=None if has_arrived else not run.problem,
-    )
-    if attempts.pause_s is not None and is_retry_storm(attempts, site, bench.baseline.took_s):
-        caller, callee = site.link
-        finding = new_finding(
-            "retry-storm",
-            caller,
-            f"{caller} tried {site.kind} to {callee} {attempts.made} times while it failed, "
-            f"with pauses of {1000 * attempts.pause_s:.0f} ms.",
-            callee,
-            site.kind,
-            evidence=(f"Control: without the fault, it makes {site.per_request} of these calls.",),
-            calls=trial.shown_calls(run),
-            control_calls=trial.shown_calls(trial.usual.runs[-1]),
-        )
-        trial.report(finding)
-
-
-async def _is_success_without_write(trial: Trial, faulted: FaultedRun) -> bool:
-    """Return whether the caller has reported success, and no outbox makes up for the write."""
-    bench, stage, site = trial.bench, trial.stage, trial.site
-    request = request_reported_as_done(faulted.run, faulted.fault, trial.usual)
-    if request is None:
-        return False
-    if not was_taken_for_success(request, faulted.run, trial.usual):
-        what = f"whether {site.link.caller} hides a failed {site.kind}"
-        bench.ledger.add_gap(what, f"its answer had status {request.status}, but may have held an error")
-        return False
-    if bench.ledger.knows(finding_id("false-success", *site.link, site.kind)):
-        return True
-
-    def has_arrived() -> bool:
-        return any(
-            call.outcome == "ok" and (call.callee, trial.usual.kind_of(call)) == (site.link.callee, site.kind)
-            for call in stage.calls.calls_between(trial.healed)
-        )
-
-    await report_exits(trial)
-    return not await stage.wait_until(has_arrived, bench.options.settle_s)

@@ -59,7 +59,7 @@ def fails_run(finding: TryFinding, options: TryCommandOptions) -> bool:
     return finding.kind == "no-timeout" and options.fail_on in ("hangs", "fails")
 
 
-class Ledger:
+class ResultRecorder:
     """Holds the result so far, which is valid at any moment, so that an interrupt loses nothing."""
 
     def __init__(self, title: str, options: TryCommandOptions, progress: ExperimentProgressListener) -> None:
@@ -82,9 +82,11 @@ class Ledger:
         """Add remarks for the user, skipping duplicates."""
         self.update(notes=tuple(dict.fromkeys((*self.result.notes, *notes))))
 
-    def add_gap(self, what: str, because: str) -> None:
+    def add_gap(self, what: str, because: str, experiment: str = "") -> None:
         """Record that something was not tested."""
-        self.update(not_tested=tuple(dict.fromkeys((*self.result.not_tested, NotTested(what, because)))))
+        gaps = self.result.not_tested
+        if not any((gap.what, gap.because) == (what, because) for gap in gaps):
+            self.update(not_tested=(*gaps, NotTested(what, because, experiment)))
 
     def knows(self, finding: str) -> bool:
         """Return whether the finding with this id has been reported."""
