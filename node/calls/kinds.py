@@ -14,6 +14,8 @@ _NAME_WITH_DIGIT = re.compile(
 _ID = re.compile(r"\d|^[a-fA-F-]{8,}$|[A-Za-z]{32}")
 _SHORT_HUMP = re.compile(r"[A-Z][a-z]?(?![a-z])")
 _SERVICE = re.compile(r"([a-z][a-z0-9_]{0,23}\.){1,8}[A-Z][A-Za-z]{1,39}")
+_SCRIPT_COMMANDS = {"EVAL", "EVALSHA"}
+"""They match each other, because Redis drivers send either for the same call."""
 _ORIGIN = re.compile(r"^[A-Za-z]+://[^/]*/?")
 
 
@@ -37,7 +39,7 @@ def matches_kind(pattern: str, kind: str) -> bool:
 
 def _matches_word(pattern: str, word: str) -> bool:
     if not word.startswith("/"):
-        return pattern.lower() == word.lower()
+        return pattern.lower() == word.lower() or {pattern.upper(), word} == _SCRIPT_COMMANDS
     wanted, segments = pattern.split("/"), word.split("/")
     return len(wanted) == len(segments) and all(map(_matches_segment, wanted, segments))
 

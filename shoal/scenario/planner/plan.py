@@ -49,6 +49,8 @@ def plan_experiments(
         unique.values(),
         key=lambda experiment: (
             order.index(experiment.method),
+            # Proxies have the longest timeouts, so their waits begin first.
+            experiment.method is Method.HOLD_REPLY and not planner.is_caller(experiment.service),
             experiment.site is not None and not experiment.site.serves_write,
             planner.is_caller(experiment.service),
         ),

@@ -40,6 +40,8 @@ ATTEMPTS = 2
 """How often an inconclusive experiment is made."""
 OWN_S = 1.5
 """Shoal's overhead for each experiment, used in the estimate of the remaining time."""
+BESIDE_WAITS = (Method.HOLD_REPLY, Method.ANSWER_503, Method.LOSE_REQUEST)
+"""These experiments leave other connections alone, so earlier replies can stay held meanwhile."""
 OUTAGE_SHARES = {Method.LONG_OUTAGE: 1.0, Method.ABSENT_AT_START: 0.5}
 
 
@@ -173,7 +175,7 @@ class FaultExperimentRunner:
         ]
         for done, experiment in enumerate(experiments):
             left_s = options.budget_s - recorder.elapsed_s
-            if experiment.method is not Method.HOLD_REPLY or left_s < guesses_s[done]:
+            if experiment.method not in BESIDE_WAITS or left_s < guesses_s[done]:
                 await self._finish_waiting_trials(bench)
             if options.replayed is not None and confirmations(options.replayed, recorder.result):
                 return

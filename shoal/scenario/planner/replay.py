@@ -8,6 +8,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
+from shoal.advice.suggestions import suggested_command
 from shoal.judge.verdict import Finding
 from shoal.scenario.planner.experiment import Experiment, Method
 from shoal.scenario.planner.options import TryCommandOptions
@@ -73,7 +74,7 @@ def experiments_to_replay(finding: SavedFinding, planned: Sequence[Experiment]) 
         method = parts and next((method for method in Method if _is_label_of(method, parts["fault"])), None)
         if not (parts and method and known.issuperset(services := tuple(parts["services"].split(", ")))):
             raise Unsupported(
-                f'this project has no experiment "{name}": run `shoal try` to save a new scenario'
+                f'this project has no experiment "{name}": run "{suggested_command("try")}" again'
             )
         wanted = Experiment(method, services, parts["caller"] or "")
         alike = [
@@ -84,7 +85,7 @@ def experiments_to_replay(finding: SavedFinding, planned: Sequence[Experiment]) 
         needs_kept_connection = method in (Method.LATE_REPLY, Method.RESET, Method.DROP_IDLE)
         if not (alike or needs_kept_connection) and name == finding.experiments[0]:
             raise Unsupported(
-                f'the tests cause no call for "{name}" any more: check the repair with `shoal try`'
+                f'the tests cause no call for "{name}" any more: run "{suggested_command("try")}"'
             )
         experiments += [other for other in alike if other.name == name] or alike
     return experiments

@@ -127,7 +127,8 @@ class CallLog:
 
     def _open(self, key: tuple[Hashable, int], report: reports.Opened, at: float) -> None:
         caller, callee = self._known_name(report.callers), self._known_name(report.callees)
-        if (report.callers and not caller) or (report.callees and not callee):
+        is_old_address = report.callee_end[0] in self._holders  # the caller may mean its former holder
+        if (report.callers and not caller) or (report.callees and not (callee or is_old_address)):
             return
         for name, (address, _) in ((caller, report.caller_end), (callee, report.callee_end)):
             if name and len(self._holders) < CONNECTIONS_MAX:
@@ -149,12 +150,16 @@ class CallLog:
             self._evict_connections(at)
 
     def _evict_connections(self, now: float) -> None:
-        by_age = sorted(self._connections, key=lambda one: (one.closed is None, one.last_packet))
+        by_age = sorted(
+            self._connections, key=lambda connection: (connection.closed is None, connection.last_packet)
+        )
         evicted = set(by_age[: CONNECTIONS_MAX // 10])
-        ends = (now if one.closed is None else one.closed for one in evicted)
+        ends = (now if connection.closed is None else connection.closed for connection in evicted)
         self._lost_until = max(self._lost_until, *ends)
-        self._connections = [one for one in self._connections if one not in evicted]
-        self._followed = {key: one for key, one in self._followed.items() if one.connection not in evicted}
+        self._connections = [connection for connection in self._connections if connection not in evicted]
+        self._followed = {
+            key: followed for key, followed in self._followed.items() if followed.connection not in evicted
+        }
 
     def _add_call(self, call: Call) -> None:
         insort(self._calls, call, key=_began)

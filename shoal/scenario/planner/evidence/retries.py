@@ -7,6 +7,7 @@ import statistics
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from shoal.node.calls.kinds import matches_kind
 from shoal.node.model.call_protocols import CallProtocol
 from shoal.scenario.planner.evidence.runs import (
     UserTestsResult,
@@ -72,10 +73,12 @@ def repetitions_of(call: Call, calls: Sequence[Call], usual: UsualCalls) -> list
 
 
 def _is_alike(call: Call, other: Call, usual: UsualCalls) -> bool:
-    if usual.kind_of(other) == usual.kind_of(call):
+    if usual.kind_of(other) == usual.kind_of(call) or (
+        matches_kind(call.kind, other.kind) and matches_kind(other.kind, call.kind)
+    ):
         return True
-    # A key can be part of the path, and a driver sends a script's text on a new connection.
-    is_same_verb = verb_of(other.kind) == verb_of(call.kind) or {call.kind, other.kind} == {"EVAL", "EVALSHA"}
+    # A key can be part of the path.
+    is_same_verb = verb_of(other.kind) == verb_of(call.kind)
     return (
         is_same_verb
         and other.kind.count("/") == call.kind.count("/")

@@ -37,14 +37,16 @@ def end_of_wait(held: Call, site: CallSite, calls: Sequence[Call], usual: UsualC
         later_requests = [
             call.began for call in calls if call.callee == held.caller and call.began > held.began
         ]
-        for repetition in repetitions_of(held, calls, usual) if held.kind else ():
+        for repetition in repetitions_of(held, calls, usual):
             is_parallel = repetition.began < held.began + REACTION_S
-            if not is_parallel and all(repetition.began < began for began in later_requests):
+            if held.kind and not is_parallel and all(repetition.began < began for began in later_requests):
                 signs.append(repetition.began)
     ended = min((at for at in signs if at is not None), default=None)
     if ended is None:
         return None
-    departures = [call.ended for call in ancestors if call.outcome == "abandoned" and call.ended is not None]
+    departures = [
+        call.ended for call in ancestors[:1] if call.outcome == "abandoned" and call.ended is not None
+    ]
     is_following = any(0 <= ended - departure <= REACTION_S for departure in departures)
     return WaitEnd(max(0.0, ended - held.began), not (is_following or held.outcome == "broken"))
 

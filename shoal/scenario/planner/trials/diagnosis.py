@@ -218,7 +218,7 @@ def _report_culprit(
         summary = f"{culprit} does not call {link.callee} again after {event}."
     else:
         summary = f"{culprit} stays broken after {event}."
-    if kind == "stale-address" and link in breakage.reconnected:
+    if kind in ("stale-address", "gives-up") and link in breakage.reconnected:
         kind = "stays-broken"
     missing = sorted(call for other, call in symptoms.missing if other == link and call)
     evidence = [f"{breakage.observation} If it needs longer, raise --settle."]

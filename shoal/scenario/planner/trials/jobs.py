@@ -24,7 +24,7 @@ from shoal.scenario.schema import model
 POLL_S = 0.02
 ACKNOWLEDGE_S = 0.05
 """The time that a worker gets to acknowledge its job, if it does so before the work."""
-PATIENCE_FACTOR = 2
+REDELIVERY_FACTOR = 2
 """A job counts as lost after this many times `--outage`. Queues look for stalled jobs only now and then."""
 
 
@@ -58,13 +58,13 @@ async def kill_during_job(trial: Trial) -> None:
             trial.add_gap(f"whether {worker} can lose a job", "its job was over before the kill")
         await recover(trial)
         return
-    patience_s = PATIENCE_FACTOR * bench.options.outage_s + bench.start_time_s([worker])
-    bench.say(f"Waiting up to {patience_s:.0f} s for {worker} to take its job again")
-    if await stage.wait_until(is_taken_again, killed + patience_s - stage.now(), 1.0):
+    limit_s = REDELIVERY_FACTOR * bench.options.outage_s + bench.start_time_s([worker])
+    bench.say(f"Waiting up to {limit_s:.0f} s for {worker} to take its job again")
+    if await stage.wait_until(is_taken_again, killed + limit_s - stage.now(), 1.0):
         trial.healed = stage.now()
         await recover(trial)
         return
-    await _report_lost_job(trial, run, control, marks, patience_s)
+    await _report_lost_job(trial, run, control, marks, limit_s)
 
 
 def _messages(trial: Trial, since: float) -> list[Message]:

@@ -63,15 +63,15 @@ async def judge_retry(
     if bench.is_spoiled and await _fails_as_on_leftovers(trial, harm):
         excuse_leftovers(trial)
         return
-    patience_s = HANG_S + first.run.ended - first.run.began
+    limit_s = HANG_S + first.run.ended - first.run.began
     await trial.begin()
-    control = await trial.run_with_call_fault(control_step, patience_s)
+    control = await trial.run_with_call_fault(control_step, limit_s)
     if control.run.problem or (harm.failed is not first.run and (await trial.run_tests()).problem):
         what = f"whether {call.caller} can safely repeat {kind} to {call.callee}"
         trial.add_gap(what, "the tests also fail if it arrives only once")
         await recover(trial)
         return
-    second = await trial.run_with_call_fault(step, patience_s)
+    second = await trial.run_with_call_fault(step, limit_s)
     harm = await _harm_of_retry(trial, second)
     if harm is None:
         raise Inconclusive(f"the tests failed once after {call.caller} had repeated {kind}, but not again")

@@ -26,6 +26,8 @@ RESTARTS_MIN, RESTARTS_MAX = 3, 10
 """Callers that reconnect in the background get more restarts, because their bugs are often races."""
 RECONNECT_S, RESUME_S = 8.0, 1.5
 """How long a repeated restart waits for the callers to connect again, and then for them to resume work."""
+DOWN_S = 0.5
+"""Each restart takes so long that an immediate reconnection fails."""
 RESTARTS_SHARE = 0.75
 """The part of `--outage` after which no further restart begins."""
 START_SHARE = 0.55
@@ -91,9 +93,9 @@ async def restart_repeatedly(trial: Trial) -> None:
         if done >= RESTARTS_MIN and (is_long or not expected):
             break
         killed = stage.now()
-        await trial.heal(
-            await trial.inject(model.KillStep(containers=bench.containers_of([service]), **UNTIL_HEALED))
-        )
+        fault = await trial.inject(model.KillStep(containers=bench.containers_of([service]), **UNTIL_HEALED))
+        await stage.sleep(DOWN_S if expected else 0.0)
+        await trial.heal(fault)
         await bench.wait_until_listening([service])
         await stage.wait_until(lambda: not not_yet_connected(), RECONNECT_S)
         missing = not_yet_connected()
@@ -138,8 +140,8 @@ async def start_without_callees(trial: Trial) -> None:
 
 async def impair_link(trial: Trial) -> None:
     """Slow down, cut or reset a whole link while the tests run."""
-    for _ in range(RUNS_MAX):
-        await _test_and_heal(trial, await trial.inject(_link_fault(trial)), ())
+    for attempt in range(RUNS_MAX):
+        await _test_and_heal(trial, await trial.inject(_link_fault(trial, has_missed=attempt > 0)), ())
         if (await trial.stage.run.fault_effects())[-1].hits:
             await recover(trial)
             return
@@ -177,7 +179,7 @@ def _links_to_targets(trial: Trial) -> list[Link]:
     ]
 
 
-def _link_fault(trial: Trial) -> model.AnyStep:
+def _link_fault(trial: Trial, *, has_missed: bool) -> model.AnyStep:
     bench, experiment = trial.bench, trial.experiment
     ends = experiment.caller, experiment.service
     link = next(link for link in bench.baseline.links if (link.caller, link.callee) == ends)
@@ -196,7 +198,7 @@ def _link_fault(trial: Trial) -> model.AnyStep:
     if experiment.method is Method.LOSE_REPLIES:
         return PartitionStep(flows=Flows.PAYLOAD, direction=Direction.INCOMING, **scope)
     # If no connection stays open between two requests, each is reset while it is in use.
-    flows = Flows.ESTABLISHED if link.is_kept_open else Flows.PAYLOAD
+    flows = Flows.ESTABLISHED if link.is_kept_open and not has_missed else Flows.PAYLOAD
     return PartitionStep(mode=Mode.REJECT, flows=flows, **scope)
 
 

@@ -35,7 +35,7 @@ async def recover(trial: Trial, first: UserTestsResult | None = None) -> None:
         ailing = await ailing_containers(trial)
         if has_passed and not ailing:
             break
-        if bench.waits:  # a held reply can block the whole service
+        if bench.waits and (trial.is_waiting or len(after) > 1):  # a held reply can block the whole service
             await bench.finish_waits()
             trial.healed = stage.now()
         elif not has_passed and is_known_leftover(trial, after[-1]):
@@ -45,7 +45,7 @@ async def recover(trial: Trial, first: UserTestsResult | None = None) -> None:
         elif not has_passed and _has_met_known_damage(trial):
             await restore(trial)
             return
-        elif not has_helped and await _restart_known_culprits(trial, ailing):
+        elif not (has_helped or bench.waits) and await _restart_known_culprits(trial, ailing):
             has_helped, trial.healed = True, stage.now()
         elif await _is_time_over(trial, after):
             await report_exits(trial)
@@ -119,8 +119,11 @@ async def _restart_known_culprits(trial: Trial, ailing: dict[str, str]) -> bool:
     containers |= set(bench.containers_of(finding.service for finding in known))
     if not containers:
         return False
-    for finding in known if bench.options.replayed is None else ():
-        trial.add_gap(f"whether {finding.service} recovers from similar faults", f"{finding.id} hides that")
+    if bench.options.replayed is None:
+        for finding in known:
+            trial.add_gap(
+                f"whether {finding.service} recovers from similar faults", f"{finding.id} hides that"
+            )
     culprits = set(map(bench.service_of, containers))
     await bench.wait_until_listening(set(trial.experiment.services) - culprits)
     await trial.stage.restart(sorted(containers))

@@ -5,7 +5,16 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 
 from shoal.scenario.planner.experiment import Method
-from shoal.scenario.planner.trials import failed_calls, jobs, lost_replies, outages, pools, shutdown, timeouts
+from shoal.scenario.planner.trials import (
+    failed_calls,
+    jobs,
+    late_replies,
+    lost_replies,
+    outages,
+    pools,
+    shutdown,
+    timeouts,
+)
 from shoal.scenario.planner.trials.trial import Trial
 
 PROCEDURES: dict[Method, Callable[[Trial], Awaitable[None]]] = {
@@ -18,7 +27,7 @@ PROCEDURES: dict[Method, Callable[[Trial], Awaitable[None]]] = {
     Method.REPEATED_RESTART: outages.restart_repeatedly,
     Method.KILL_DURING_JOB: jobs.kill_during_job,
     Method.HOLD_REPLY: timeouts.hold_reply,
-    Method.LATE_REPLY: timeouts.reply_late,
+    Method.LATE_REPLY: late_replies.reply_late,
     Method.SHUTDOWN: shutdown.stop_during_request,
     Method.LONG_OUTAGE: outages.interrupt_service,
     Method.ABSENT_AT_START: outages.start_without_callees,

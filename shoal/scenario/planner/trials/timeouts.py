@@ -1,20 +1,23 @@
-"""Holds a reply back, to measure the caller's timeout, and to see what the caller does with a late reply."""
+"""Holds a reply back, to measure the caller's timeout."""
 
 from __future__ import annotations
 
 import asyncio
+from dataclasses import dataclass
 from functools import partial
 
+from shoal.node.chaos.faults import Direction
+from shoal.node.model.call_protocols import CallProtocol
 from shoal.scenario.planner.evidence.retries import find_retry
-from shoal.scenario.planner.evidence.runs import UserTestsResult, describe_failure
+from shoal.scenario.planner.evidence.runs import ANSWERED, UserTestsResult, parent_of
 from shoal.scenario.planner.evidence.waits import (
     RESUME_S,
     WaitEnd,
-    call_answered_without_its_reply,
     end_of_wait,
     was_still_waiting,
 )
 from shoal.scenario.planner.recorder import finding_id, new_finding
+from shoal.scenario.planner.stage import UNTIL_HEALED
 from shoal.scenario.planner.trials.lost_replies import judge_retry
 from shoal.scenario.planner.trials.recovery import recover
 from shoal.scenario.planner.trials.trial import (
@@ -26,93 +29,155 @@ from shoal.scenario.planner.trials.trial import (
     in_background,
 )
 from shoal.scenario.schema.call_fault_steps import HoldReplyStep, LoseRequestStep
+from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.worlds.calls import Call
 
+POLL_S, NOTICE_S = 0.1, 10.0
+SHIELD_AFTER_S = 0.6
+"""Tests wait longer than this, and many callers do not."""
 MARGIN_S = 1.5
 """A reply is held a little longer than `--outage`, so that a timeout of just that length is measured."""
 
 
+@dataclass(slots=True)
+class _Hold:
+    """A fault that holds one reply, and what has become of its call."""
+
+    trial: Trial
+    fault: str
+    began: float
+    shield: str = ""
+    """The fault that hides from the caller that its own caller gives up."""
+
+    @property
+    def calls(self) -> list[Call]:
+        return self.trial.stage.calls.calls_between(self.began)
+
+    @property
+    def call(self) -> Call | None:
+        return next((call for call in self.calls if call.fault == self.fault), None)
+
+    def end(self) -> WaitEnd | None:
+        call = self.call
+        return None if call is None else end_of_wait(call, self.trial.site, self.calls, self.trial.usual)
+
+    async def release(self) -> None:
+        await self.trial.heal(*filter(None, (self.fault, self.shield)))
+
+
 async def hold_reply(trial: Trial) -> None:
     """Hold one reply until the caller gives up. A long wait goes on beside the next experiments."""
-    bench, site = trial.bench, trial.site
-    scope = call_fault_scope(bench, site)
+    bench, link = trial.bench, trial.site.link
+    scope = call_fault_scope(bench, trial.site)
     step = HoldReplyStep(times=1, **scope)
-    held = await _run_with_held_reply(trial, step)
-    if held is None:
-        await recover(trial)
-    elif (end := _end_of_wait(trial, held.hit, held.run.began)) is not None:
-        _record_timeout(trial, held.hit, end)
-        await trial.heal(held.fault)
-        await judge_retry(trial, held, step, LoseRequestStep(times=1, silent=True, **scope))
+    for _ in range(RUNS_MAX):
+        if bench.recorder.knows(finding_id("no-timeout", *link)) or link in bench.unmeasurable:
+            raise NotMade
+        await trial.begin()
+        hold = _Hold(trial, await trial.inject(step), trial.began)
+        run = await _run_with_held_reply(hold)
+        if run is None:
+            await recover(trial)
+            return
+        if (call := hold.call) is not None:
+            break
+        await hold.release()
+        await recover(trial, run)
+    else:
+        raise trial.missed_call()
+    if (end := hold.end()) is not None:
+        _record_timeout(hold, call, end)
+        await hold.release()
+        control_step = LoseRequestStep(times=1, silent=True, **scope)
+        await judge_retry(trial, FaultedRun(run, hold.fault, call), step, control_step)
     else:
         trial.is_waiting = True
-        bench.waits.append(partial(_finish_wait, trial, held))
-        await recover(trial)
+        bench.waits.append(partial(_finish_wait, hold, call, run))
+        await recover(trial, await trial.run_tests())
 
 
-async def _run_with_held_reply(trial: Trial, step: HoldReplyStep) -> FaultedRun | None:
-    """Run the tests, and leave the reply held. Return None if the tests have outlasted the whole wait."""
-    bench, stage = trial.bench, trial.stage
-    for _ in range(RUNS_MAX):
-        if (
-            bench.recorder.knows(finding_id("no-timeout", *trial.site.link))
-            or trial.site.link in bench.unmeasurable
-        ):
-            raise NotMade
-        fault, began = await trial.inject(step), stage.now()
-        async with in_background(trial.run_tests(extra_s=bench.options.outage_s)) as testing:
-            await asyncio.wait([testing], timeout=bench.baseline.took_s + bench.options.outage_s)
-            so_far = stage.with_calls(UserTestsResult(began, stage.now()))
-            if not testing.done() and (hits := so_far.hits_of(fault)):
-                await _finish_wait(trial, FaultedRun(so_far, fault, hits[0]))
+async def _run_with_held_reply(hold: _Hold) -> UserTestsResult | None:
+    """Run the tests, and leave the reply held. Return None if they have outlasted the whole wait."""
+    trial, stage, outage_s = hold.trial, hold.trial.stage, hold.trial.bench.options.outage_s
+    deadline = stage.now() + trial.bench.baseline.took_s + outage_s
+    async with in_background(trial.run_tests(extra_s=outage_s)) as testing:
+        while not (await asyncio.wait([testing], timeout=POLL_S))[0]:
+            if (call := hold.call) is None:
+                continue
+            if stage.now() >= deadline:
+                await _finish_wait(hold, call, stage.with_calls(UserTestsResult(hold.began, stage.now())))
                 return None
-        run = stage.with_calls(testing.result())
-        if hits := run.hits_of(fault):
-            return FaultedRun(run, fault, hits[0])
-        await trial.heal(fault)
-        if run.problem:
-            await recover(trial)
-            await trial.begin()
-            stage = trial.stage
-    raise trial.missed_call()
+            await _update_shield(hold, call)
+    return stage.with_calls(testing.result())
 
 
-def _end_of_wait(trial: Trial, held: Call, since: float) -> WaitEnd | None:
-    return end_of_wait(held, trial.site, trial.stage.calls.calls_between(since), trial.usual)
+async def _update_shield(hold: _Hold, call: Call) -> None:
+    """Keep the caller from learning that its own caller leaves, for as long as it owes an answer.
+
+    Many servers cancel their work then, so the tests' timeout would be measured instead of the caller's.
+    """
+    stage, parent = hold.trial.stage, parent_of(call, hold.calls)
+    if (
+        parent is None
+        or parent.connection.protocol is not CallProtocol.HTTP1
+        or not hold.trial.site.is_awaited
+    ):
+        return
+    if hold.shield and parent.outcome in ANSWERED:  # the connection may get another request
+        await stage.heal(hold.shield)
+        hold.shield = ""
+    elif not hold.shield and parent.outcome == "pending" and stage.now() >= call.began + SHIELD_AFTER_S:
+        step = PartitionStep(
+            containers=(call.connection.caller_container,),
+            direction=Direction.INCOMING,
+            ports=(parent.connection.caller_port,),
+            **UNTIL_HEALED,
+        )
+        hold.shield = await stage.execute_step(step)
 
 
-def _record_timeout(trial: Trial, held: Call, end: WaitEnd) -> None:
-    bench, link = trial.bench, trial.site.link
-    field = "timeout_s" if end.is_own_timeout else "waited_s"
-    bench.recorder.measure(trial.site, **{field: round(end.waited_s, 2)})
-    if not end.is_own_timeout and held.outcome != "broken":
-        trial.add_gap(f"the timeout of {link.caller} for {link.callee}", "its own caller gave up first")
-    bench.reuses_connection[link] = bench.reuses_connection.get(link) or held.connection.closed is None
+def _record_timeout(hold: _Hold, call: Call, end: WaitEnd) -> None:
+    trial = hold.trial
+    bench, link, waited_s = trial.bench, trial.site.link, round(end.waited_s, 2)
+    if end.is_own_timeout or (hold.shield and call.outcome != "broken"):
+        bench.recorder.measure(trial.site, timeout_s=waited_s)
+    else:
+        bench.recorder.measure(trial.site, waited_s=waited_s)
+        reason = "the connection broke first" if call.outcome == "broken" else "its own caller gave up first"
+        trial.add_gap(f"the timeout of {link.caller} for {link.callee}", reason)
+    bench.reuses_connection[link] = bench.reuses_connection.get(link) or call.connection.closed is None
 
 
-async def _finish_wait(trial: Trial, held: FaultedRun) -> None:
-    bench, stage, site, call = trial.bench, trial.stage, trial.site, held.hit
+async def _finish_wait(hold: _Hold, call: Call, run: UserTestsResult) -> None:
+    trial = hold.trial
+    bench, stage, site = trial.bench, trial.stage, trial.site
     (caller, callee), limit_s = site.link, bench.options.outage_s
     left_s = call.began + limit_s + MARGIN_S - stage.now()
-    if left_s > MARGIN_S and _end_of_wait(trial, call, held.run.began) is None:
+    if left_s > NOTICE_S and hold.end() is None:
         bench.say(f"Waiting up to {left_s:.0f} s for {caller} to give up on {site.kind or callee}")
-    await stage.wait_until(partial(_end_of_wait, trial, call, held.run.began), left_s, RESUME_S / 2)
-    end, shown, released = _end_of_wait(trial, call, held.run.began), trial.shown_calls(held.run), stage.now()
+    await stage.wait_until(hold.end, left_s, RESUME_S / 2)
+    end, shown, released = hold.end(), trial.shown_calls(run), stage.now()
     if end is not None:
-        _record_timeout(trial, call, end)
-    await trial.heal(held.fault)
-    await stage.sleep(RESUME_S)
-    if end is not None:
-        later = stage.calls.calls_between(held.run.began)
-        if site.is_write and site.is_awaited and find_retry(call, later, trial.usual):
-            what = f"whether {caller} can safely repeat {site.kind} after its timeout"
+        _record_timeout(hold, call, end)
+        await hold.release()
+        parent = parent_of(call, hold.calls)
+        retry = (
+            find_retry(call, hold.calls, trial.usual)
+            if site.is_write and parent and parent.answered
+            else None
+        )
+        if retry is not None:
+            what = f"whether {retry.first.caller} can safely repeat {site.kind} after its timeout"
             trial.add_gap(what, "the tests gave up first")
         return
-    if not was_still_waiting(call, released, stage.calls.calls_between(held.run.began)):
+    await trial.heal(hold.fault)
+    was_waiting = await stage.wait_until(lambda: was_still_waiting(call, released, hold.calls), RESUME_S)
+    await hold.release()
+    if not was_waiting:
         what = f"the timeout of {caller} for {callee}"
-        trial.add_gap(what, "the tests gave up first, and nothing showed whether it still waited")
+        trial.add_gap(what, "nothing showed whether it still waited")
         bench.unmeasurable.add(site.link)
-        if bench.options.fail_on == "hangs":
+        if bench.options.fail_on == "hangs" and site.is_awaited:
             trial.leave_undecided(f"{what} is unknown: give the tests a timeout above {limit_s:g} s")
         return
     bench.recorder.measure(site, waited_s=limit_s)
@@ -128,63 +193,4 @@ async def _finish_wait(trial: Trial, held: FaultedRun) -> None:
         calls=shown,
         control_calls=trial.shown_calls(trial.usual.runs[-1]),
     )
-    trial.report(finding, held.run, "hangs meanwhile")
-
-
-async def reply_late(trial: Trial) -> None:
-    """Deliver a reply after its timeout, when its connection has the next call. The control never does."""
-    bench, site = trial.bench, trial.site
-    if not bench.reuses_connection.get(site.link, True):
-        raise NotMade
-    mixed_up = await _run_behind_held_reply(trial, until_next_request=True)
-    shown = trial.shown_calls(*trial.runs)
-    await _recover_with_new_connections(trial, needs_restart=mixed_up is not None)
-    if mixed_up is None:
-        return
-    await trial.begin()
-    count = len(trial.runs)
-    if await _run_behind_held_reply(trial, until_next_request=False) is None:
-        caller, callee = site.link
-        finding = new_finding(
-            "wrong-reply",
-            caller,
-            f"After a timeout, {caller} takes the late reply of {callee} for the reply to its next call. "
-            f"Every request succeeded, but {describe_failure(mixed_up)}.",
-            callee,
-            site.kind,
-            evidence=(
-                f"{caller} answered a request while Shoal still held the reply that the request needed.",
-                "Control: it did not do so when the late reply never came.",
-            ),
-            calls=shown,
-            control_calls=trial.shown_calls(*trial.runs[count:]),
-        )
-        trial.report(finding, mixed_up)
-    await _recover_with_new_connections(trial, needs_restart=True)
-
-
-async def _run_behind_held_reply(trial: Trial, *, until_next_request: bool) -> UserTestsResult | None:
-    """Run the tests several times after a timeout, and return a run in which a request got a wrong reply."""
-    scope = call_fault_scope(trial.bench, trial.site)
-    fault = await trial.inject(HoldReplyStep(times=1, until_next_request=until_next_request, **scope))
-    hits: list[Call] = []
-    mixed_up = None
-    for _ in range(RUNS_MAX):
-        run = await trial.run_tests()
-        hits += run.hits_of(fault)
-        if hits and call_answered_without_its_reply(run, hits[0], trial.usual):
-            trial.require_sound(mixed_up := run)
-        if mixed_up or (hits and hits[0].connection.closed is not None):
-            break
-    await trial.heal(fault)
-    if not hits:
-        raise trial.missed_call()
-    return mixed_up
-
-
-async def _recover_with_new_connections(trial: Trial, *, needs_restart: bool) -> None:
-    caller = trial.site.link.caller
-    if needs_restart and caller != trial.bench.options.tester:  # it may stay one reply behind for ever
-        await trial.stage.restart(trial.bench.containers_of([caller]))
-        trial.restarted.add(caller)
-    await recover(trial)
+    trial.report(finding, run, "hangs meanwhile")

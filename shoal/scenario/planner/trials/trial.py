@@ -131,12 +131,12 @@ class Trial:
         self.runs.append(run := await self.bench.run_tests(without, extra_s))
         return run
 
-    async def run_with_call_fault(self, step: model.AnyStep, patience_s: float = HANG_S) -> FaultedRun:
+    async def run_with_call_fault(self, step: model.AnyStep, limit_s: float = HANG_S) -> FaultedRun:
         """Run the tests under a fault of calls, and end the fault."""
         for _ in range(RUNS_MAX):
             fault = await self.inject(step)
-            async with in_background(self.run_tests(extra_s=patience_s)) as testing:
-                await asyncio.wait([testing], timeout=self.bench.baseline.took_s + patience_s)
+            async with in_background(self.run_tests(extra_s=limit_s)) as testing:
+                await asyncio.wait([testing], timeout=self.bench.baseline.took_s + limit_s)
                 await self.heal(fault)
             run = self.stage.with_calls(testing.result())
             if hits := run.hits_of(fault):
