@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from ..model.call_protocols import CallProtocol
 from .conversation import OK, Call, Conversation, Outcome, Parser, Request
-from .redis_commands import DECIDED_BY_ARGUMENTS, SUBSCRIPTIONS, describe_command
+from .redis_commands import COMMANDS, DECIDED_BY_ARGUMENTS, SUBSCRIPTIONS, describe_command
 from .stream import ByteStream, Content, Reading, Unreadable
 
 _MAX_WORDS = 16
@@ -61,6 +61,9 @@ class RedisParser(Parser):
                         call = self._begin(words, count, content)
             else:
                 words = line.split()
+                # Other protocols also begin with AUTH or HELLO, and their lines may be a user's data.
+                if words and _parse_command(words[0]) not in COMMANDS:
+                    raise Unreadable("a line is no command")
                 count = len(words)
                 content.add(line.strip())
             if words:

@@ -169,7 +169,7 @@ class FollowedConnection:
         if self.relay is None:
             return
         (caller, callee), streams = self.relay, (self._requests, self._replies)
-        if caller.is_silent(now) or callee.is_silent(now):
+        if caller.is_stuck(now) or callee.is_stuck(now):
             self.abort(now)
         due = self._release_requests(callee, now)
         self._release_replies(now)
@@ -178,7 +178,7 @@ class FollowedConnection:
         self.wakes_at = min(due, caller.resend_at, callee.resend_at)
         if self._waiting_requests or self._waiting_replies or self.wakes_at < math.inf:
             return
-        if any(one.is_sender_gone for one in streams) or all(one.is_finished for one in streams):
+        if any(stream.is_sender_gone for stream in streams) or all(stream.is_finished for stream in streams):
             self.wakes_at = self._heard_at + LINGER_S
             self.is_over = self.wakes_at <= now
         else:

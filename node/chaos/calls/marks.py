@@ -52,7 +52,8 @@ class CallMarks:
                     )
             chosen += self._offer(request, matching, now)
         if not self._has_matched and (self._unmatched or not link.protocol.is_readable):
-            self._offer(self._unmatched or _NO_CALL, [one for one in faults if one.finds_word(data)], now)
+            matching = [fault for fault in faults if fault.finds_word(data)]
+            self._offer(self._unmatched or _NO_CALL, matching, now)
         return chosen
 
     def _offer(self, request: RequestBegan, matching: list[CallChooser], now: float) -> list[CallChooser]:

@@ -30,6 +30,8 @@ class RelayEnd:
         self._own, self._other, self._send, self._segment_bytes = own, other, send, segment_bytes
         self._owes_ack = True
         self._is_window_closed = False
+        self._lacks_older_bytes = False
+        """Whether this end waits for bytes that were sent before the node followed the connection."""
         self._heard_at = now
         self._progress = other.acknowledged
         self._pause_s = RESEND_S
@@ -39,6 +41,10 @@ class RelayEnd:
         """Note a segment from this end, which the next flush() answers."""
         self._heard_at = now
         if not self._own.is_sender_gone:
+            other = self._other
+            self._lacks_older_bytes = (
+                other.position_of(head.acknowledgment) < other.start == other.acknowledged
+            )
             is_probe = self._own.position_of(head.sequence) < self._own.received
             self._owes_ack |= bool(is_probe or head.data or head.flags & tcp.FIN)
         elif head.flags & (tcp.RST | tcp.ACK) == tcp.ACK:  # it has missed its reset (RFC 5961 section 3.2)
@@ -50,9 +56,10 @@ class RelayEnd:
             self._own.is_sender_gone = True
             self._send(self._other.sent, 0, tcp.RST, 0, b"")
 
-    def is_silent(self, now: float) -> bool:
-        """Return whether this end has ignored its bytes for too long."""
-        return self.resend_at <= now and now - self._heard_at > SILENCE_S_MAX
+    def is_stuck(self, now: float) -> bool:
+        """Return whether this end has ignored its bytes for too long, or needs some that nobody has."""
+        has_lasting_gap = self._lacks_older_bytes and self._pause_s == RESEND_S_MAX
+        return self.resend_at <= now and (has_lasting_gap or now - self._heard_at > SILENCE_S_MAX)
 
     def flush(self, now: float) -> None:
         """Send the bytes and the acknowledgment that are due."""

@@ -23,7 +23,7 @@ class Stream:
     """
 
     def __init__(self, start: int) -> None:
-        self.acknowledged = self.sent = self.released = self.received = start
+        self.start = self.acknowledged = self.sent = self.released = self.received = start
         self.is_finished = False
         """Whether the sender's FIN has been received in order."""
         self.is_sender_gone = False

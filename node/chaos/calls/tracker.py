@@ -97,7 +97,10 @@ class CallTracker:
         self._count = 0
 
     def _links(self) -> list[Link]:
-        return [*(one.link for one in self._connections.values()), *filter(None, self._flows.values())]
+        return [
+            *(followed.link for followed in self._connections.values()),
+            *filter(None, self._flows.values()),
+        ]
 
     def _is_wanted(self, names: tuple[str, ...]) -> bool:
         return bool(names and (self.readers.attached or not self._targets.isdisjoint(names)))
@@ -106,15 +109,16 @@ class CallTracker:
         """Take the faults in force, release what ended ones withheld, and drop needless connections."""
         before = self._faults
         self._faults = {
-            one: before.pop(one) if one in before else CallChooser(one, one.fault.kind)
-            for one in active
-            if isinstance(one.fault.kind, CallFault)
+            applier: before.pop(applier) if applier in before else CallChooser(applier, applier.fault.kind)
+            for applier in active
+            if isinstance(applier.fault.kind, CallFault)
         }
-        self._targets = {name for one in self._faults for name in one.fault.scope.containers}
+        self._targets = {name for applier in self._faults for name in applier.fault.scope.containers}
         for ended in before.values():
             ended.is_over = True
-        for key in list(self.relayed) if before else ():
-            self._wake(key, 0.0)
+        if before:
+            for key in list(self.relayed):
+                self._wake(key, 0.0)
         if not self.readers.attached:
             self._flows.clear()
             if not self._faults:
@@ -171,8 +175,10 @@ class CallTracker:
             link.report(Closed(link.number, now, is_by_caller=False))  # the host closes the published port
         faults = [
             fault
-            for fault in (self._faults.values() if is_from_caller and head.data else ())
-            if fault.kind.outside == link.is_from_outside
+            for fault in self._faults.values()
+            if is_from_caller
+            and head.data
+            and fault.kind.outside == link.is_from_outside
             and fault.active.fault.scope.applies_to(link.traffic)
         ]
         is_taken = connection.observe(head, faults, now, is_from_caller=is_from_caller)

@@ -96,7 +96,9 @@ class CallReportSender:
 
     def connect_to_new_followers(self) -> None:
         """Begin to report to each new follower, and delete the sockets of dead ones. Raises OSError."""
-        self._followers = {path: one for path, one in self._followers.items() if not one.is_closed}
+        self._followers = {
+            path: follower for path, follower in self._followers.items() if not follower.is_closed
+        }
         for path in sorted(set(self._folder.glob("*.sock")) - self._followers.keys()):
             with socket.socket(socket.AF_UNIX) as connecting, short_socket_path(path) as address:
                 connecting.setblocking(False)

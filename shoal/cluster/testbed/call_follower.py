@@ -77,8 +77,9 @@ class CallFollower:
             for config in self._testbed.configs.values():
                 path = config.directory / FOLLOWERS / f"{os.getpid()}-{secrets.token_hex(4)}.new"
                 path.parent.mkdir(mode=0o700, exist_ok=True)
-                with short_socket_path(path) as address:
-                    server = await asyncio.get_running_loop().create_unix_server(accept, address)
+                # From Python 3.13 on, a server looks its address up again when it closes.
+                address = self._opened.enter_context(short_socket_path(path))
+                server = await asyncio.get_running_loop().create_unix_server(accept, address)
                 self._opened.callback(server.close)
                 # Only now, because a node deletes a socket at which nobody listens.
                 self._opened.callback(path.rename(path.with_suffix(".sock")).unlink, missing_ok=True)

@@ -28,6 +28,7 @@ from shoal.cluster.testbed.compose_readiness import ProjectStartFailed, wait_for
 from shoal.cluster.testbed.compose_refusals import describe_unsupported_keys
 from shoal.cluster.testbed.compose_removal import remove_project
 from shoal.cluster.testbed.compose_volumes import volumes_by_host
+from shoal.cluster.testbed.compose_warnings import parse_compose_warnings, parse_engine_warnings
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.masking.known import known_secrets
 from shoal.node.model.network import GATEWAY_BRIDGE
@@ -46,10 +47,6 @@ from shoal.scenario.worlds.testbed import Unsupported, request_failure
 
 OUTPUT_LINES = 30
 """How many lines of a failed command are shown."""
-WARNING = re.compile(r'\blevel=warning msg="((?:[^"\\]|\\.)+)"|^\s*(?:WARN\[\d+\]|WARNING:|!) (.+)')
-"""Matches a warning of Compose: the first form in a pipe, the others on a terminal or from the engine."""
-HOST_WARNING = re.compile(r"\s*([\w.-]+) +(?!Error |Skipped |Warning )(\S+ .*\S)\s*")
-"""Matches a service's name and an engine warning. A progress line has one word there, such as "Pulling"."""
 VARIABLE = re.compile(r"\$\$|\$\{?(\w+)")
 COMPLETED = "service_completed_successfully"
 
@@ -84,18 +81,6 @@ class ComposeProgressLogger:
             self.log(text)
             if self._is_silent:
                 warnings.warn(text, ComposeWarning, stacklevel=1)
-
-
-def parse_compose_warnings(output: str) -> list[str]:
-    """Return the warnings in the output of Compose."""
-    matches = (WARNING.search(line) for line in without_terminal_codes(output).splitlines())
-    return [(found[1] or found[2]).replace('\\"', '"').strip() for found in matches if found]
-
-
-def parse_engine_warnings(output: str, service: str) -> list[str]:
-    """Extract the Docker engine's warnings about ``service`` from the output of `docker compose up`."""
-    matches = map(HOST_WARNING.fullmatch, output.splitlines())
-    return [f"{service}: {found[2]}" for found in matches if found and found[1] == service]
 
 
 def _parse_compose_config(done: subprocess.CompletedProcess[str]) -> Mapping[str, Any] | None:
@@ -258,9 +243,10 @@ class ComposeProjectRunner:
             for node in self._volumes:
                 await self._reject_existing_volumes(node)
                 await self._warn_if_subnets_overlap_gwbridge(node)
-                for name in project.services_to_build_on_host(node, dockerfiles) if self._builds else ():
-                    self._log(f"Building {name} on {node}")
-                    await self._run_compose(node, "build", name)
+                if self._builds:
+                    for name in project.services_to_build_on_host(node, dockerfiles):
+                        self._log(f"Building {name} on {node}")
+                        await self._run_compose(node, "build", name)
                 self._used.append(node)
             for name, service in project.services_in_dependency_order.items():
                 for other, how in service.get("depends_on", {}).items():
@@ -396,5 +382,12 @@ class ComposeProjectRunner:
 
     async def compose_down(self) -> list[str]:
         """Remove the project, as `docker compose down --volumes` does; return a message for each failure."""
+        problems = []
+        if hooked := [name for name, service in self._file["services"].items() if service.get("pre_stop")]:
+            for node in self._used:
+                try:  # only Compose runs these hooks
+                    await self._run_compose(node, "stop", "--timeout", "0", *hooked)
+                except ProjectStartFailed as error:
+                    problems.append(str(error))
         volumes = {node: self._volumes[node] for node in self._used}
-        return await remove_project(self._testbed, self._file["services"], volumes)
+        return problems + await remove_project(self._testbed, self._file["services"], volumes)

@@ -222,7 +222,9 @@ def _effect_from_node_counters(fault: Fault, step: FaultStep, subject: SystemUnd
         is_lower_bound=not all(share.is_exact for share in fault.shares),
     )
     if isinstance(step, CallFaultStep):
-        unread = dict.fromkeys(one.count.unread for one in fault.shares if one.count and one.count.unread)
+        unread = dict.fromkeys(
+            share.count.unread for share in fault.shares if share.count and share.count.unread
+        )
         effect = replace(effect, unit="call", notes=(*effect.notes, *(() if effect.idle else unread)))
         if effect.idle and unread:
             effect = replace(effect, idle="; ".join(unread))

@@ -4,7 +4,9 @@ import random
 
 import pytest
 
+from shoal.node.calls.events import RequestBegan
 from shoal.node.calls.kinds import mask_path, matches_kind
+from shoal.node.calls.reader import ConnectionReader
 from shoal.node.calls.sql import parse_statements
 from shoal.node.calls.sql_connection import Transaction
 from shoal.node.calls.stream import Content
@@ -81,3 +83,8 @@ def test_any_sql_has_a_kind():
         assert parse_statements(
             b" ".join(rng.choices(words, k=rng.randint(0, 6))), is_mysql=rng.random() < 0.5
         )
+
+
+def test_a_line_of_a_protocol_that_only_begins_like_redis_is_no_kind():
+    events = ConnectionReader().feed_from_caller(b"AUTH alice\r\nhunter2\r\n")
+    assert [event.kind for event in events if isinstance(event, RequestBegan)] == ["AUTH"]

@@ -29,7 +29,9 @@ async def read_body(stream) -> bytes:
             raise ConnectionAbortedError
         head += byte
     while missing := int(head.split()[-1]) - len(body):
-        body += await stream.read(missing)
+        if not (part := await stream.read(missing)):
+            raise ConnectionAbortedError
+        body += part
     return body or head.partition(b"\r")[0]
 
 
@@ -243,3 +245,16 @@ def test_an_eviction_makes_the_log_incomplete(module, limit: str, monkeypatch) -
 
     monkeypatch.setattr(module, limit, 10)
     on_pair(check)
+
+
+def test_a_connection_that_was_joined_behind_lost_bytes_does_not_hang() -> None:
+    async def check(pair: Pair) -> None:
+        stream = await pair.connect()
+        await ask(stream, b"a")
+        pair.inject(Partition(), for_s=0.01)
+        await stream.write(post(b"lost"))
+        await asyncio.sleep(0.02)
+        pair.inject(DelayedCall("POST", delay_s=1), for_s=2)
+        assert await ask(stream, b"b", 30) == b"reset"
+
+    on_pair(check, follows=False)

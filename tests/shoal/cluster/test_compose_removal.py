@@ -1,0 +1,45 @@
+"""The removal of a project does what `docker compose down` does."""
+
+import pytest
+
+from shoal.cluster.live.compose_binary import find_compose
+from shoal.cluster.testbed.compose import ComposeProjectRunner, read_model
+from shoal.cluster.testbed.interrupts import run_until_interrupt
+from shoal.cluster.testbed.play import temporary_cluster
+from shoal.cluster.testbed.testbed import LiveTestbed
+from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.scenario.docker.set_up import set_up
+from shoal.scenario.play.run import Run
+from shoal.scenario.schema.model import Scenario
+
+PROJECT = """
+services:
+  app:
+    image: alpine:built-in
+    command: [sleep, "600"]
+    volumes: [".:/out"]
+    pre_stop: [{command: [touch, /out/stopped]}]
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.long
+@pytest.mark.usefixtures("crun", "docker_cli")
+def test_pre_stop_hooks_run(tmp_path):
+    if (version := find_compose()[1]) and version < (2, 30):
+        pytest.skip("hooks need Compose 2.30")
+    (file := tmp_path / "compose.yaml").write_text(PROJECT)
+    scenario = Scenario(title="", nodes=1, compose=str(file))
+    project = DeployableComposeProject.from_compose_model(read_model(file), scenario)
+    scenario = project.add_networks_and_client_container(scenario)
+
+    async def start_and_remove(cluster):
+        async with LiveTestbed(cluster, observes=False) as testbed:
+            run, running = Run(scenario, testbed), ComposeProjectRunner(project, testbed, print)
+            testbed.undo_first.append(running.compose_down)
+            await set_up(scenario, testbed, run.docker)
+            await running.build_and_start_services(run.docker)
+
+    with temporary_cluster(scenario, lambda _: None) as cluster:
+        run_until_interrupt(start_and_remove(cluster))
+    assert (tmp_path / "stopped").exists()
