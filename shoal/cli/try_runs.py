@@ -32,9 +32,9 @@ from shoal.scenario.planner.options import TryCommandOptions
 from shoal.scenario.planner.planner import FaultExperimentRunner
 from shoal.scenario.planner.replay import scenario_of_finding
 from shoal.scenario.results.experiments import ExperimentResultRow, TryCommandResult
-from shoal.scenario.results.try_findings import TryFinding
+from shoal.scenario.results.try_findings import FINDING_KINDS, TryFinding
 from shoal.scenario.schema.model import is_local_exec_step
-from shoal.scenario.schema.saved_finding import ANY_FAILURE, FINDING_KINDS, OUTAGE_S_MAX, SavedFinding
+from shoal.scenario.schema.saved_finding import ANY_FAILURE, OUTAGE_S_MAX, SavedFinding
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.web.try_page import try_report_html
 

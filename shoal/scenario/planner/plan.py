@@ -51,6 +51,7 @@ def plan_experiments(
             order.index(experiment.method),
             # Proxies have the longest timeouts, so their waits begin first.
             experiment.method is Method.HOLD_REPLY and not planner.is_caller(experiment.service),
+            experiment.site.skip if experiment.site else 0,
             experiment.site is not None and not experiment.site.serves_write,
             planner.is_caller(experiment.service),
         ),
@@ -163,7 +164,6 @@ class _Planner:
             for method in (Method.SLOW, Method.DROP, *tcp_only):
                 self._add(method, link.callee, link.caller)
         if link.is_kept_open:
-            self._add(Method.RESET, link.callee, link.caller)
             self._add(Method.DROP_IDLE, link.callee, link.caller)
 
     def _add_writes(self, link: CallGraphEdge, writes: Sequence[CallSite]) -> None:

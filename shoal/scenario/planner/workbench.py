@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.planner.baseline import FaultFreeBaseline, pause_after, wait_until_tests_pass
 from shoal.scenario.planner.evidence.runs import Link, UserTestsResult
+from shoal.scenario.planner.evidence.usual import CallSite
 from shoal.scenario.planner.experiment import Experiment
 from shoal.scenario.planner.options import TryCommandOptions
 from shoal.scenario.planner.recorder import ResultRecorder
@@ -44,6 +45,8 @@ class Workbench:
     """The ends of the experiments whose held replies wait beside later experiments."""
     reuses_connection: dict[Link, bool] = field(default_factory=dict)
     """Whether a caller has kept its connection after a timeout."""
+    reports_errors: set[CallSite] = field(default_factory=set)
+    """The calls whose broken connection makes their request fail, without a retry."""
     unmeasurable: set[Link] = field(default_factory=set)
     """The links on which nothing shows when the caller gives up."""
     clean_runs: int = 0

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from shoal.scenario.results.try_findings import FINDING_KINDS as FINDING_KINDS
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 OUTAGE_S, OUTAGE_S_MAX = 60.0, 1800.0

@@ -6,9 +6,9 @@ import itertools
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
-from shoal.scenario.planner.evidence.runs import Link, UserTestsResult, link_of
+from shoal.scenario.planner.evidence.runs import Link, UserTestsResult, is_work, link_of
 from shoal.scenario.planner.evidence.usual import UsualCalls
-from shoal.scenario.worlds.calls import Connection
+from shoal.scenario.worlds.calls import Call, Connection
 
 SERIES_S, SERIES_MAX = 1.0, 8
 """After a fault, quick tests must keep passing for SERIES_S, or SERIES_MAX times."""
@@ -47,6 +47,23 @@ def find_symptoms(
         silent=frozenset({link for link, _ in usual.regular} - working),
         missing=frozenset(usual.regular - set(map(usual.key_of, served))),
         are_tests_served=not (has_no_request or any(map(usual.is_in_trouble, requests))),
+    )
+
+
+def has_worked_after(hit: Call, run: UserTestsResult, usual: UsualCalls) -> bool:
+    """Return whether a run shows the recovery from the fault of a call, so that no further run is needed.
+
+    The link must have worked again, and every later request of the tests must have got its usual answer.
+    """
+    later = [request for request in run.requests if request.began > hit.began]
+    is_explained = any(not usual.is_usual_answer(request) for request in run.requests_around(hit))
+    if not all(map(usual.is_usual_answer, later)) or (run.problem and not (later and is_explained)):
+        return False
+    container = hit.connection.caller_container
+    return any(
+        call.began > hit.began and call.outcome == "ok" and is_work(call)
+        for call in run.calls
+        if (call.connection.caller_container, call.callee) == (container, hit.callee)
     )
 
 

@@ -17,8 +17,8 @@ from shoal.scenario.planner.plan import WEB
 from shoal.scenario.planner.recorder import finding_id, new_finding
 from shoal.scenario.planner.stage import Inconclusive
 from shoal.scenario.planner.trials.exits import report_exits
-from shoal.scenario.planner.trials.recovery import recover, restore
-from shoal.scenario.planner.trials.trial import FaultedRun, Trial, call_fault_scope
+from shoal.scenario.planner.trials.recovery import recover, recover_from_call_fault, restore
+from shoal.scenario.planner.trials.trial import FaultedRun, NotMade, Trial, call_fault_scope
 from shoal.scenario.schema.call_fault_steps import AnswerStep, LoseRequestStep
 
 UNAVAILABLE = 503
@@ -29,6 +29,8 @@ async def fail_calls(trial: Trial) -> None:
     bench, site = trial.bench, trial.site
     scope = call_fault_scope(bench, site)
     is_answered = trial.experiment.method is Method.ANSWER_503
+    if not is_answered and site in bench.reports_errors:
+        raise NotMade  # a lost request looks like a lost reply to the caller
     step = AnswerStep(status=UNAVAILABLE, **scope) if is_answered else LoseRequestStep(**scope)
     first = await trial.run_with_call_fault(step)
     _measure_retries(trial, first)
@@ -46,7 +48,7 @@ async def fail_calls(trial: Trial) -> None:
         trial.add_gap(what, "the tests gave up first")
     is_suspect = site.is_write and site.is_awaited and await _is_success_without_write(trial, first)
     if not is_suspect:
-        await recover(trial)
+        await recover_from_call_fault(trial, first)
         return
     await restore(trial)
     if bench.recorder.knows(finding_id("false-success", *site.link, site.kind)):
@@ -96,7 +98,7 @@ def _measure_retries(trial: Trial, faulted: FaultedRun) -> None:
     has_arrived = find_retry(faulted.hit, run.calls, trial.usual) is not None
     bench.recorder.measure(
         site,
-        retries=attempts.made - 1,
+        retries=None if site.is_blocking else attempts.made - 1,
         retry_pause_s=None if attempts.pause_s is None else round(attempts.pause_s, 3),
         is_optional=None if has_arrived else not run.problem,
     )

@@ -80,13 +80,10 @@ async def _kill_idle_worker(trial: Trial) -> tuple[Counter[Mark], UserTestsResul
     await stage.wait_until(lambda: _messages(trial, started), max(WATCHED_S, bench.start_time_s([worker])))
     await stage.sleep(WATCHED_S)
     idle = [*bench.baseline.idle[worker], *_messages(trial, trial.began)]
-    busy = []
-    for _ in range(2):
-        control = await trial.run_tests()
-        if control.problem:
-            raise NotMade("the tests also fail after a kill of the idle worker")
-        busy.append(_messages(trial, control.began))
-    marks = job_marks(busy, idle)
+    control = await trial.run_tests()
+    if control.problem:
+        raise NotMade("the tests also fail after a kill of the idle worker")
+    marks = job_marks([_messages(trial, control.began)], idle) & bench.baseline.marks[worker]
     if not marks:
         raise NotMade("its jobs have no message in common")
     return marks, control

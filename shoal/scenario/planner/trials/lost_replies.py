@@ -10,8 +10,9 @@ from shoal.scenario.planner.evidence.retries import (
     Retry,
     find_retry,
     has_definite_answer,
+    repetitions_of,
 )
-from shoal.scenario.planner.evidence.runs import UserTestsResult, describe_failure, link_of
+from shoal.scenario.planner.evidence.runs import UserTestsResult, describe_failure, parent_of
 from shoal.scenario.planner.experiment import Method
 from shoal.scenario.planner.recorder import finding_id, new_finding
 from shoal.scenario.planner.stage import Inconclusive
@@ -21,7 +22,7 @@ from shoal.scenario.planner.trials.leftovers import (
     interrupt_tests_harmlessly,
     is_known_leftover,
 )
-from shoal.scenario.planner.trials.recovery import recover, restore
+from shoal.scenario.planner.trials.recovery import recover, recover_from_call_fault, restore
 from shoal.scenario.planner.trials.trial import HANG_S, FaultedRun, Trial, all_calls, call_fault_scope
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep, LoseRequestStep
@@ -38,7 +39,12 @@ async def lose_reply(trial: Trial) -> None:
     """Lose one reply to a write. The control loses the request, which looks the same to the caller."""
     scope = call_fault_scope(trial.bench, trial.site)
     step = LoseReplyStep(times=1, **scope)
-    await judge_retry(trial, await trial.run_with_call_fault(step), step, LoseRequestStep(times=1, **scope))
+    first = await trial.run_with_call_fault(step)
+    parent = parent_of(first.hit, first.run.calls) if trial.site.is_awaited else None
+    if parent and parent.outcome == "failed" and not repetitions_of(first.hit, first.run.calls, trial.usual):
+        trial.bench.reports_errors.add(trial.site)
+        trial.bench.recorder.measure(trial.site, retries=0)
+    await judge_retry(trial, first, step, LoseRequestStep(times=1, **scope))
 
 
 async def judge_retry(
@@ -48,11 +54,7 @@ async def judge_retry(
     bench = trial.bench
     harm = await _harm_of_retry(trial, first)
     if harm is None:
-        last = trial.runs[-1]
-        if last.began > trial.healed:
-            await recover(trial, last)
-        elif last.problem or not _has_called_again(first) or await error_exits(trial):
-            await recover(trial)
+        await recover_from_call_fault(trial, first)
         return
     await bench.finish_waits()
     await _get_over(trial, harm, first)
@@ -78,13 +80,6 @@ async def judge_retry(
     trial.require_sound(harm.failed)
     _report_unsafe_retry(trial, harm, second.run, control.run)
     await _get_over(trial, harm, second)
-
-
-def _has_called_again(faulted: FaultedRun) -> bool:
-    """Return whether the link has worked after the fault, so that a passed run shows the recovery."""
-    hit = faulted.hit
-    later = [call for call in faulted.run.calls if call.began > hit.began and link_of(call) == link_of(hit)]
-    return any(call.outcome == "ok" for call in later)
 
 
 async def _harm_of_retry(trial: Trial, faulted: FaultedRun) -> _Harm | None:

@@ -14,6 +14,7 @@ from shoal.scenario.planner.stage import POLL_S, UNTIL_HEALED, Inconclusive
 from shoal.scenario.planner.trials.exits import error_exits
 from shoal.scenario.planner.trials.recovery import recover
 from shoal.scenario.planner.trials.trial import HANG_S, RUNS_MAX, UNTOUCHED, Trial, in_background
+from shoal.scenario.results.experiments import TESTS
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import DelayStep, PartitionStep
 from shoal.scenario.schema.values import Seconds
@@ -26,8 +27,8 @@ RESTARTS_MIN, RESTARTS_MAX = 3, 10
 """Callers that reconnect in the background get more restarts, because their bugs are often races."""
 RECONNECT_S, RESUME_S = 8.0, 1.5
 """How long a repeated restart waits for the callers to connect again, and then for them to resume work."""
-DOWN_S = 0.5
-"""Each restart takes so long that an immediate reconnection fails."""
+DOWN_S = 3.0
+"""A server stays down for so long that several reconnections fail, unless slow tests need the time."""
 RESTARTS_SHARE = 0.75
 """The part of `--outage` after which no further restart begins."""
 START_SHARE = 0.55
@@ -42,9 +43,20 @@ async def interrupt_service(trial: Trial) -> None:
         away = away[:1]
     step_class = model.PauseStep if method is Method.FREEZE else model.KillStep
     fault = await trial.inject(step_class(containers=away, **UNTIL_HEALED))
-    await _test_and_heal(trial, fault, away, bench.options.outage_s if method is Method.LONG_OUTAGE else 0.0)
+    if method is Method.KILL and bench.options.fail_on != "fails" and _is_front_end(trial):
+        await trial.heal(fault)  # tests that reach no service show nothing
+    else:
+        await _test_and_heal(
+            trial, fault, away, bench.options.outage_s if method is Method.LONG_OUTAGE else 0.0
+        )
     await _wait_for_targets(trial)
     await recover(trial)
+
+
+def _is_front_end(trial: Trial) -> bool:
+    service, links = trial.experiment.service, trial.bench.baseline.links
+    callers = {link.caller for link in links if link.callee == service}
+    return callers == {TESTS} and any(link.caller == service for link in links)
 
 
 async def move_services(trial: Trial) -> None:
@@ -88,18 +100,18 @@ async def restart_repeatedly(trial: Trial) -> None:
     def has_resumed() -> bool:
         return polls <= set(map(trial.usual.key_of, stage.calls.calls_between(trial.healed)))
 
+    are_tests_slow = bench.baseline.took_s > RESUME_S
     for done in range(RESTARTS_MAX):
         is_long = stage.now() >= trial.began + RESTARTS_SHARE * bench.options.outage_s
         if done >= RESTARTS_MIN and (is_long or not expected):
             break
         killed = stage.now()
         fault = await trial.inject(model.KillStep(containers=bench.containers_of([service]), **UNTIL_HEALED))
-        await stage.sleep(DOWN_S if expected else 0.0)
+        await stage.sleep(DOWN_S if expected and not are_tests_slow else 0.0)
         await trial.heal(fault)
         await bench.wait_until_listening([service])
         await stage.wait_until(lambda: not not_yet_connected(), RECONNECT_S)
         missing = not_yet_connected()
-        are_tests_slow = bench.baseline.took_s > RESUME_S
         if are_tests_slow and polls and not missing and await stage.wait_until(has_resumed, RESUME_S, POLL_S):
             continue
         expected -= missing  # these callers connect only for a request

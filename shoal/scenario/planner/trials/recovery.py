@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from shoal.node.containers.restart_policy import BACKOFF_MAX_S
 from shoal.scenario.planner.baseline import pause_after
-from shoal.scenario.planner.evidence.breakage import find_symptoms
+from shoal.scenario.planner.evidence.breakage import SERIES_S, find_symptoms, has_worked_after
 from shoal.scenario.planner.evidence.runs import ANSWERED, UserTestsResult, link_of
 from shoal.scenario.planner.experiment import Method
 from shoal.scenario.planner.recorder import BROKEN_KINDS, finding_id
 from shoal.scenario.planner.trials.diagnosis import diagnose, keep_passing, kind_of_breakage
 from shoal.scenario.planner.trials.exits import ailing_containers, error_exits, report_exits
 from shoal.scenario.planner.trials.leftovers import excuse_leftovers, is_known_leftover
-from shoal.scenario.planner.trials.trial import Trial
+from shoal.scenario.planner.trials.trial import FaultedRun, Trial
 from shoal.scenario.results.experiments import TESTS
 from shoal.scenario.results.try_findings import TryFinding
 
@@ -57,6 +57,22 @@ async def recover(trial: Trial, first: UserTestsResult | None = None) -> None:
         last_failure = max((run.ended for run in after if run.problem), default=trial.healed)
         trial.update_row(recovered_s=round(max(0.0, last_failure - trial.healed), 1))
     await _wait_for_silent_callers(trial)
+
+
+async def recover_from_call_fault(trial: Trial, faulted: FaultedRun) -> None:
+    """Check the recovery from a fault of calls, unless the run with the fault has shown it."""
+    last, last_hit = trial.runs[-1], faulted.run.hits_of(faulted.fault)[-1]
+    is_cheap = trial.bench.baseline.took_s < SERIES_S
+    may_have_left_data = bool(last.problem) and last_hit.is_write
+    if last.began > trial.healed:
+        await recover(trial, last)
+    elif (
+        is_cheap
+        or may_have_left_data
+        or not has_worked_after(last_hit, faulted.run, trial.usual)
+        or await error_exits(trial)
+    ):
+        await recover(trial)
 
 
 async def restore(trial: Trial) -> bool:

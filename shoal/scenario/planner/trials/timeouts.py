@@ -8,6 +8,7 @@ from functools import partial
 
 from shoal.node.chaos.faults import Direction
 from shoal.node.model.call_protocols import CallProtocol
+from shoal.scenario.planner.evidence.breakage import has_worked_after
 from shoal.scenario.planner.evidence.retries import find_retry
 from shoal.scenario.planner.evidence.runs import ANSWERED, UserTestsResult, parent_of
 from shoal.scenario.planner.evidence.waits import (
@@ -93,7 +94,8 @@ async def hold_reply(trial: Trial) -> None:
     else:
         trial.is_waiting = True
         bench.waits.append(partial(_finish_wait, hold, call, run))
-        await recover(trial, await trial.run_tests())
+        if not has_worked_after(call, run, trial.usual):
+            await recover(trial, await trial.run_tests())
 
 
 async def _run_with_held_reply(hold: _Hold) -> UserTestsResult | None:
@@ -166,8 +168,8 @@ async def _finish_wait(hold: _Hold, call: Call, run: UserTestsResult) -> None:
             if site.is_write and parent and parent.answered
             else None
         )
-        if retry is not None:
-            what = f"whether {retry.first.caller} can safely repeat {site.kind} after its timeout"
+        if retry is not None and retry.first is call:
+            what = f"whether {caller} can safely repeat {site.kind} after its timeout"
             trial.add_gap(what, "the tests gave up first")
         return
     await trial.heal(hold.fault)

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple, TypeVar
 from msgspec.structs import replace
 
 from shoal.judge.verdict import Finding, Verdict
-from shoal.scenario.planner.evidence.runs import UserTestsResult, is_work
+from shoal.scenario.planner.evidence.runs import UserTestsResult, is_work, link_of
 from shoal.scenario.planner.evidence.usual import CallSite, UsualCalls
 from shoal.scenario.planner.experiment import Experiment
 from shoal.scenario.planner.stage import UNTIL_HEALED, Inconclusive, ProjectUnderTest
@@ -147,7 +147,8 @@ class Trial:
 
     def missed_call(self) -> Exception:
         """Return the error for a fault that has met no call. Background work and caches vary by nature."""
-        if self.site.is_awaited and not self.site.skip:
+        last = self.runs[-1]
+        if self.site.is_awaited and (last.problem or self.site.link not in map(link_of, last.calls)):
             return Inconclusive(UNTOUCHED)
         return NotMade("the call did not come again")
 
