@@ -25,7 +25,7 @@ OUTPUT_LINES = 25
 LIST_WIDTH = 90
 SHARED_SUMMARIES = {
     "no-restart-policy": "{} have no restart policy.",
-    "dropped-at-shutdown": "{} drop requests when they are stopped.",
+    "dropped-at-shutdown": "{} drop open work when they are stopped.",
 }
 """The kinds of warning that share one entry for all services."""
 

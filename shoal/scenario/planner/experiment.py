@@ -25,6 +25,7 @@ class Method(Enum):
     QUIET_RESTART = "restart while nobody calls", "a restart of {target}"
     REPEATED_RESTART = "repeated restart", "repeated restarts of {target}"
     KILL_DURING_JOB = "kill during a job", "a kill of {target} during a job"
+    STOP_DURING_JOB = "stop during a job", "a restart of {target} during a job"
     SHUTDOWN = "stop during a request", "a restart of {target}"
     LONG_OUTAGE = "long outage", "an outage of {outage}"
     ABSENT_AT_START = "away while callers start", "a start without {target}"

@@ -120,6 +120,8 @@ class _Planner:
         self._add(Method.KILL, service)
         if service in self._baseline.workers:
             self._add(Method.KILL_DURING_JOB, service)
+            if any(not mark.is_received for mark in self._baseline.marks[service]):  # a call ends the job
+                self._add(Method.STOP_DURING_JOB, service)
         elif any(site.is_blocking and site.link.caller == service for site in self._baseline.usual.sites):
             self._leave_out(
                 f"whether {service} can lose a job", "Shoal cannot tell its jobs from its other calls"

@@ -122,12 +122,14 @@ class ResultRecorder:
         self.update(left_out=tuple(other for other in self.result.left_out if other != name))
 
     def measure(self, site: CallSite, **measured: Any) -> None:
-        """Add measurements to the line of a kind of call. The first measurement of each field stays."""
+        """Add measurements to the line of a kind of call."""
         profiles = {(profile.caller, profile.callee, profile.kind): profile for profile in self.result.calls}
         caller, callee = site.link
         blank = CallProfile(caller=caller, callee=callee, protocol=site.protocol.value, kind=site.kind)
         profile = profiles.get((caller, callee, site.kind), blank)
         new = {name: value for name, value in measured.items() if getattr(profile, name) is None}
+        if (measured.get("retries") or 0) > (profile.retries or 0):  # it retries only after some errors
+            new |= {name: measured[name] for name in ("retries", "retry_pause_s")}
         if measured.get("is_optional") is False:  # it is optional only if it is so at every place
             new["is_optional"] = False
         profiles[caller, callee, site.kind] = replace(

@@ -80,7 +80,11 @@ def experiments_to_replay(finding: SavedFinding, planned: Sequence[Experiment]) 
         alike = [
             other for other in planned if Experiment(other.method, other.services, other.caller) == wanted
         ]
-        if not (alike or wanted.caller or method in (Method.SHUTDOWN, Method.KILL_DURING_JOB)):
+        if not (
+            alike
+            or wanted.caller
+            or method in (Method.SHUTDOWN, Method.KILL_DURING_JOB, Method.STOP_DURING_JOB)
+        ):
             alike = [wanted]
         needs_kept_connection = method in (Method.LATE_REPLY, Method.RESET, Method.DROP_IDLE)
         if not (alike or needs_kept_connection) and name == finding.experiments[0]:

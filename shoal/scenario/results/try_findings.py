@@ -35,7 +35,7 @@ FINDING_KINDS = {
     "hidden-exit": FindingKind("warning", "Handle the error, unless the exit is intended."),
     "stale-connection": FindingKind("warning", "Check a pooled connection before it is used."),
     "idle-connection": FindingKind("warning", "Close idle connections, or send keepalives on them."),
-    "dropped-at-shutdown": FindingKind("warning", "On the stop signal, finish open requests before exiting."),
+    "dropped-at-shutdown": FindingKind("warning", "On the stop signal, finish open work before exiting."),
     "no-restart-policy": FindingKind("warning", "Add `restart: unless-stopped`."),
 }
 

@@ -30,7 +30,13 @@ from shoal.scenario.results.try_findings import ShownCall
 RESTART_S = 10.0
 """The time for a restarted service to work off its backlog, unless `--settle` is shorter."""
 RECENT_RUNS = 3
-SLOW_METHODS = (Method.LONG_OUTAGE, Method.ABSENT_AT_START, Method.DROP_IDLE, Method.KILL_DURING_JOB)
+SLOW_METHODS = (
+    Method.LONG_OUTAGE,
+    Method.ABSENT_AT_START,
+    Method.DROP_IDLE,
+    Method.KILL_DURING_JOB,
+    Method.STOP_DURING_JOB,
+)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

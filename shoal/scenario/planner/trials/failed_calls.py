@@ -38,13 +38,8 @@ async def fail_calls(trial: Trial) -> None:
         await recover(trial)
         await trial.begin()
         first = await trial.run_with_call_fault(step := structs.replace(step, times=attempts))
-    if (
-        site.is_write
-        and first.run.problem
-        and site.link.caller in bench.baseline.workers
-        and not site.is_blocking
-    ):
-        what = f"whether {site.link.caller} finishes a job after a failed write to {site.link.callee}"
+    if first.run.problem and site.link.caller in bench.baseline.workers and not site.is_blocking:
+        what = f"whether {site.link.caller} finishes a job after a failed call to {site.link.callee}"
         trial.add_gap(what, "the tests gave up first")
     is_suspect = site.is_write and site.is_awaited and await _is_success_without_write(trial, first)
     if not is_suspect:

@@ -1,4 +1,4 @@
-"""Kills a worker in the middle of a job, and restarts it at once, as its restart policy would."""
+"""Kills or stops a worker in the middle of a job, and restarts it at once."""
 
 from __future__ import annotations
 
@@ -15,11 +15,13 @@ from shoal.scenario.planner.evidence.jobs import (
     messages_of,
 )
 from shoal.scenario.planner.evidence.runs import UserTestsResult, describe_failure
+from shoal.scenario.planner.experiment import Method
 from shoal.scenario.planner.recorder import new_finding
 from shoal.scenario.planner.stage import UNTIL_HEALED
 from shoal.scenario.planner.trials.recovery import recover, restore
 from shoal.scenario.planner.trials.trial import HANG_S, NotMade, Trial, all_calls, in_background
 from shoal.scenario.schema import model
+from shoal.scenario.schema.values import Seconds
 
 POLL_S = 0.02
 ACKNOWLEDGE_S = 0.05
@@ -28,8 +30,8 @@ REDELIVERY_FACTOR = 2
 """A job counts as lost after this many times `--outage`. Queues look for stalled jobs only now and then."""
 
 
-async def kill_during_job(trial: Trial) -> None:
-    """Kill a worker that has just taken a job. The control, which comes first, kills the idle worker."""
+async def interrupt_job(trial: Trial) -> None:
+    """Kill or stop a worker that has just taken a job. The control, which comes first, kills the idle worker."""
     bench, worker = trial.bench, trial.experiment.service
     marks, control = await _kill_idle_worker(trial)
     stage, began = trial.stage, trial.stage.now()
@@ -37,14 +39,19 @@ async def kill_during_job(trial: Trial) -> None:
     def of_jobs() -> list[Message]:
         return [message for message in _messages(trial, began) if message.mark in marks]
 
+    containers = bench.containers_of([worker])
     trial.old_addresses = await stage.addresses()
     async with in_background(trial.run_tests()) as testing:
         if not await stage.wait_until(of_jobs, bench.baseline.took_s + HANG_S, POLL_S):
             raise NotMade("it took no job that Shoal could recognize")
         await stage.sleep(ACKNOWLEDGE_S)
-        fault = await trial.inject(model.KillStep(containers=bench.containers_of([worker]), **UNTIL_HEALED))
         killed, is_unfinished = stage.now(), bool(marks - count_marks(of_jobs()))
-        await trial.heal(fault)
+        if trial.experiment.method is Method.STOP_DURING_JOB:
+            await trial.inject(model.RestartStep(at=Seconds(), containers=containers))
+        else:
+            fault = await trial.inject(model.KillStep(containers=containers, **UNTIL_HEALED))
+            killed, is_unfinished = stage.now(), bool(marks - count_marks(of_jobs()))
+            await trial.heal(fault)
     run = testing.result()
     submissions = [request.began for request in run.requests if request.is_write][1:]
     if marks[of_jobs()[0].mark] == 1:  # the tests give it only one job
@@ -55,7 +62,7 @@ async def kill_during_job(trial: Trial) -> None:
 
     if not run.problem:
         if not (is_unfinished or is_taken_again()):
-            trial.add_gap(f"whether {worker} can lose a job", "its job was over before the kill")
+            trial.add_gap(f"whether {worker} can lose a job", "its job was over too soon")
         await recover(trial)
         return
     limit_s = REDELIVERY_FACTOR * bench.options.outage_s + bench.start_time_s([worker])
@@ -102,10 +109,12 @@ async def _report_lost_job(
         await recover(trial)
         return
     first = next(iter(marks))
+    is_killed = trial.experiment.method is Method.KILL_DURING_JOB
+    kind, how = ("lost-job", "killed") if is_killed else ("dropped-at-shutdown", "told to stop")
     finding = new_finding(
-        "lost-job",
+        kind,
         worker,
-        f"{worker} loses its job when it is killed: it had not taken the job again after {waited_s:.0f} s.",
+        f"{worker} loses its job when it is {how}: it had not taken the job again after {waited_s:.0f} s.",
         first.callee,
         first.kind,
         evidence=(
