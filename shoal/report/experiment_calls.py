@@ -44,7 +44,14 @@ def _link_lines(calls: Sequence[CallProfile]) -> Iterator[str]:
         yield from (f"{_label([call])}: {describe_measurements(call)}" for call in calls)
         return
     groups: dict[str, list[CallProfile]] = {}
-    for call in sorted(calls, key=lambda call: (not call.retries, not call.is_write)):
+    for call in sorted(
+        calls,
+        key=lambda call: (
+            call.timeout_s is None and call.waited_s is None,
+            not call.retries,
+            not call.is_write,
+        ),
+    ):
         groups.setdefault(describe_measurements(call), []).append(call)
     unmeasured = groups.pop(NOT_MEASURED, [])
     yield from (f"{_label(group)}: {text}" for text, group in [*groups.items()][:KINDS_MAX])

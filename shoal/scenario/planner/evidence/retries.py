@@ -81,6 +81,7 @@ def _is_alike(call: Call, other: Call, usual: UsualCalls) -> bool:
     is_same_verb = verb_of(other.kind) == verb_of(call.kind)
     return (
         is_same_verb
+        and "/" in call.kind
         and other.kind.count("/") == call.kind.count("/")
         and usual.key_of(other) not in usual.seen
     )
@@ -119,6 +120,10 @@ def has_definite_answer(retry: Retry, run: UserTestsResult, usual: UsualCalls) -
 def count_attempts(hit: Call, calls: Sequence[Call], usual: UsualCalls) -> Attempts:
     """Count the attempts at a call that a fault makes fail each time."""
     attempts = [hit, *repetitions_of(hit, calls, usual)]
+    site, parent = usual.site_of(hit), parent_of(hit, calls)
+    is_given_up = site is not None and site.is_awaited and parent is not None and parent.outcome != "ok"
+    if not is_given_up and "/" not in hit.kind:  # further calls of this kind may be further work
+        attempts = [call for call in attempts if call.request_digest == hit.request_digest]
     pauses = [later.began - (call.ended or call.began) for call, later in itertools.pairwise(attempts)]
     return Attempts(len(attempts), max(0.0, statistics.median(pauses)) if pauses else None)
 

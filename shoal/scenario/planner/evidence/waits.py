@@ -39,7 +39,8 @@ def end_of_wait(held: Call, site: CallSite, calls: Sequence[Call], usual: UsualC
         ]
         for repetition in repetitions_of(held, calls, usual):
             is_parallel = repetition.began < held.began + REACTION_S
-            if held.kind and not is_parallel and all(repetition.began < began for began in later_requests):
+            is_verbatim = bool(held.kind) and repetition.request_digest == held.request_digest
+            if is_verbatim and not is_parallel and all(repetition.began < began for began in later_requests):
                 signs.append(repetition.began)
     ended = min((at for at in signs if at is not None), default=None)
     if ended is None:

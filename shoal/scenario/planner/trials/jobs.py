@@ -31,7 +31,7 @@ REDELIVERY_FACTOR = 2
 
 
 async def interrupt_job(trial: Trial) -> None:
-    """Kill or stop a worker that has just taken a job. The control, which comes first, kills the idle worker."""
+    """Kill or stop a worker during a job. Before that, the control kills the idle worker."""
     bench, worker = trial.bench, trial.experiment.service
     marks, control = await _kill_idle_worker(trial)
     stage, began = trial.stage, trial.stage.now()

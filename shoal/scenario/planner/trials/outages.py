@@ -14,7 +14,6 @@ from shoal.scenario.planner.stage import POLL_S, UNTIL_HEALED, Inconclusive
 from shoal.scenario.planner.trials.exits import error_exits
 from shoal.scenario.planner.trials.recovery import recover
 from shoal.scenario.planner.trials.trial import HANG_S, RUNS_MAX, UNTOUCHED, Trial, in_background
-from shoal.scenario.results.experiments import TESTS
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import DelayStep, PartitionStep
 from shoal.scenario.schema.values import Seconds
@@ -43,20 +42,9 @@ async def interrupt_service(trial: Trial) -> None:
         away = away[:1]
     step_class = model.PauseStep if method is Method.FREEZE else model.KillStep
     fault = await trial.inject(step_class(containers=away, **UNTIL_HEALED))
-    if method is Method.KILL and bench.options.fail_on != "fails" and _is_front_end(trial):
-        await trial.heal(fault)  # tests that reach no service show nothing
-    else:
-        await _test_and_heal(
-            trial, fault, away, bench.options.outage_s if method is Method.LONG_OUTAGE else 0.0
-        )
+    await _test_and_heal(trial, fault, away, bench.options.outage_s if method is Method.LONG_OUTAGE else 0.0)
     await _wait_for_targets(trial)
     await recover(trial)
-
-
-def _is_front_end(trial: Trial) -> bool:
-    service, links = trial.experiment.service, trial.bench.baseline.links
-    callers = {link.caller for link in links if link.callee == service}
-    return callers == {TESTS} and any(link.caller == service for link in links)
 
 
 async def move_services(trial: Trial) -> None:

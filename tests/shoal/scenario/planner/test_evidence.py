@@ -109,6 +109,13 @@ def test_a_fallback_after_a_timeout_is_no_wrong_reply(answered, is_mixed_up):
     assert bool(waits.call_answered_without_its_reply(run, late, usual_notes())) == is_mixed_up
 
 
+def test_background_work_during_a_wait_is_no_timeout():
+    usual, held = usual_notes(), call("web>db", "RPUSH", 1, None, "pending")
+    background = call("web>db", "RPUSH", 26, 27, request_digest=7)
+    run = run_of(call(">web", "POST /notes", 0, None, "pending"), held, background)
+    assert waits.end_of_wait(held, usual.site_of(held), run.calls, usual) is None
+
+
 def test_each_write_gets_its_turn_and_random_names_are_one_kind():
     def one_run(name):
         writes = call("web>db", "RPUSH", 1, 2), call("web>db", "RPUSH", 3, 4)
