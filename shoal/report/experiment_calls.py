@@ -24,7 +24,9 @@ def describe_measurements(call: CallProfile) -> str:
     if call.retries is not None:
         retries = {0: "no retries", 1: "1 retry"}.get(call.retries, f"{call.retries} retries")
         if call.retries and (pause_s := call.retry_pause_s) is not None:
-            retries += " without a pause" if pause_s < NO_WAIT_S else f" with a pause of {_seconds(pause_s)}"
+            retries += (
+                " with hardly a pause" if pause_s < NO_WAIT_S else f" with a pause of {_seconds(pause_s)}"
+            )
         parts.append(retries)
     if call.is_optional:
         parts.append("the tests pass without it")

@@ -29,6 +29,7 @@ CASES = [
     ("no-timeout", HOLD, "patient", "passed"),
     ("stays-broken", "back: kill", "wedge,skipping", "failed"),
     ("stays-broken", "back: kill", "skipping", "passed"),
+    ("stays-broken", "back: kill", "breaker", "passed"),
     ("hidden-exit", "back: kill", "exit", "failed"),
     ("start-order", "back: away while callers start", "connect-once", "failed"),
     ("start-order", "back: away while callers start", "fail-fast", "passed"),

@@ -179,9 +179,7 @@ class _Planner:
                 what = f"{kind} {between} at {counted(len(more), 'more place')}"
                 self._leave_out(what, f"each kind gets {SITES_MAX} turns")
             for site in sites[:SITES_MAX]:
-                if site.is_blocking:
-                    self._leave_out(f"a lost or held reply to {kind} {between}", "it waits by design")
-                else:
+                if not site.is_blocking:
                     self._add(Method.LOSE_REPLY, link.callee, link.caller, site)
                 if site.is_awaited or site is sites[0]:
                     self._add(Method.LOSE_REQUEST, link.callee, link.caller, site)
@@ -196,6 +194,9 @@ class _Planner:
             self._add(method, link.callee, link.caller, site)
         held: dict[tuple[str, bool], CallSite] = {}
         for site in awaited_first:
+            if site.is_blocking and site.kind:
+                what = f"a lost or held reply to {site.kind} from {link.caller} to {link.callee}"
+                self._leave_out(what, "it waits by design")
             is_of_test = link.caller == TESTS and site.protocol in WEB
             if not (site.is_blocking or is_of_test) and (site.kind or site.is_awaited):
                 held.setdefault(("" if site.protocol in SQL else site.kind, site.is_write), site)

@@ -22,7 +22,7 @@ from shoal.scenario.planner.experiment import Experiment, Method
 from shoal.scenario.planner.options import ExperimentProgressListener, TryCommandOptions
 from shoal.scenario.planner.plan import plan_experiments, running_services
 from shoal.scenario.planner.probes import find_health_probes
-from shoal.scenario.planner.recorder import ResultRecorder, new_finding
+from shoal.scenario.planner.recorder import BROKEN_KINDS, ResultRecorder, new_finding
 from shoal.scenario.planner.replay import confirmations, experiments_to_replay
 from shoal.scenario.planner.stage import ExperimentsStopped, Inconclusive, ProjectUnderTest, Tests
 from shoal.scenario.planner.trials.outages import plan_follow_ups
@@ -205,10 +205,15 @@ class FaultExperimentRunner:
         bench.history.append(experiment)
         if trial.is_waiting:
             self._waiting.append(trial)
-        else:
-            self.recorder.add_row(trial.finished_row())
+            return
+        known = len(self.recorder.result.findings)
         for follow_up in plan_follow_ups(trial):
             await self._run_experiment(bench, follow_up)
+        if (finding := trial.tentative) is not None:
+            new = [found for found in self.recorder.result.findings[known:] if found.kind in BROKEN_KINDS]
+            exact = next((found for found in new if found.service == finding.service), finding)
+            trial.report(exact, effect="stays broken")
+        self.recorder.add_row(trial.finished_row())
 
     async def _finish_waiting_trials(self, bench: Workbench) -> None:
         if bench.waits:

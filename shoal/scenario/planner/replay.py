@@ -106,7 +106,7 @@ def confirmations(finding: SavedFinding, result: TryCommandResult) -> list[str]:
         return [f"{row.name}: {'; '.join(row.reasons)}" for row in result.rows if row.is_bad]
     kinds = next((kinds for kinds in _SAME_CAUSE if finding.kind in kinds), (finding.kind,))
     return [
-        " ".join([found.summary, *found.evidence, found.remedy])
+        " ".join([found.summary, *found.evidence, f"Remedy: {found.remedy}"])
         for found in result.findings
         if found.kind in kinds
         and found.service == finding.service

@@ -19,6 +19,9 @@ kept = HTTPConnection("back", 8000, timeout=TIMEOUT)
 is_wedged = threading.Event()
 
 
+failures = []
+
+
 def ask(method, path, key=None):
     connection = kept if "pool" in HOW else HTTPConnection("back", 8000, timeout=TIMEOUT)
     try:
@@ -44,11 +47,17 @@ def book(path, attempts, pause_s):
 def front(method, path, _key):
     if is_wedged.is_set():
         raise OSError("wedged")
+    if "breaker" in HOW:
+        with suppress(OSError):
+            ask("GET", "/statistics")
+        if failures and time.monotonic() < failures[-1] + 7:
+            raise OSError("the circuit is open")
     if method != "POST":
         return ask(method, path)
     try:
         book(path, 30 if "storm" in HOW else 1 if "once" in HOW else 2, 0)
     except OSError:
+        failures.append(time.monotonic())
         if "outbox" in HOW:
             threading.Thread(target=book, args=(path, 20, 1)).start()
         elif "error-in-body" in HOW:

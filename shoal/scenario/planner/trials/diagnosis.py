@@ -44,6 +44,7 @@ class _Breakage:
     """What was seen of a broken application before any restart."""
 
     last: UserTestsResult
+    waited_s: float
     observation: str
     symptoms: Symptoms
     ailing: dict[str, str]
@@ -121,6 +122,7 @@ async def _observe(trial: Trial, after: list[UserTestsResult], ailing: dict[str,
     printed = await stage.run.testbed.read_container_output()
     return _Breakage(
         last=last,
+        waited_s=last.began - trial.healed,
         observation=f"{last.began - trial.healed:.0f} s after the fault had ended, {seen}.",
         symptoms=find_symptoms(
             failed, [flow for flow in connections if flow.opened >= failed[0].began], trial.usual
@@ -215,11 +217,17 @@ def _report_culprit(
         key=lambda link: (link.callee in touched, link in symptoms.failing, link in symptoms.silent),
         default=Link(culprit, ""),
     )
+    is_ambiguous = sum(other.caller == culprit and other.callee in experiment.services for other in links) > 1
+    if is_ambiguous:
+        link = Link(culprit, "")
     event = experiment.describe_event(bench.options.outage_s, link.callee)
     kind = kind_of_breakage(experiment.method)
     connects_in_vain = any(other.caller == culprit for other in symptoms.unreached)
     if link.callee in breakage.moved and connects_in_vain and link not in breakage.reconnected:
-        kind, summary = "stale-address", f"{culprit} does not follow {link.callee} to a new address."
+        kind = "stale-address"
+        summary = (
+            f"{culprit} does not follow {link.callee} to a new address within {breakage.waited_s:.0f} s."
+        )
     elif link in symptoms.silent and link not in symptoms.failing and link not in breakage.reconnected:
         summary = f"{culprit} does not call {link.callee} again after {event}."
     else:
@@ -245,6 +253,9 @@ def _report_culprit(
         control_calls=control_calls,
         log_lines=tuple(line for line in breakage.lines if line.who in bench.containers_of([culprit])),
     )
+    if is_ambiguous:
+        trial.tentative = finding
+        return
     trial.may_hide_more = bool(innocent) and not bench.recorder.knows(finding.id)
     trial.report(
         finding,

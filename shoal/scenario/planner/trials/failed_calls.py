@@ -40,7 +40,7 @@ async def fail_calls(trial: Trial) -> None:
         first = await trial.run_with_call_fault(step := structs.replace(step, times=attempts))
     if first.run.problem and site.link.caller in bench.baseline.workers and not site.is_blocking:
         what = f"whether {site.link.caller} finishes a job after a failed call to {site.link.callee}"
-        trial.add_gap(what, "the tests gave up first")
+        trial.add_gap(what, "the tests gave up before it did, and would have to wait longer")
     is_suspect = site.is_write and site.is_awaited and await _is_success_without_write(trial, first)
     if not is_suspect:
         await recover_from_call_fault(trial, first)
@@ -95,7 +95,7 @@ def _measure_retries(trial: Trial, faulted: FaultedRun) -> None:
         site,
         retries=None if site.is_blocking else attempts.made - 1,
         retry_pause_s=None if attempts.pause_s is None else round(attempts.pause_s, 3),
-        is_optional=None if has_arrived else not run.problem,
+        is_optional=None if has_arrived or site.is_blocking else not run.problem,
     )
     if attempts.pause_s is not None and is_retry_storm(attempts, site, bench.baseline.took_s):
         caller, callee = site.link

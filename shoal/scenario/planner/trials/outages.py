@@ -159,7 +159,7 @@ def plan_follow_ups(trial: Trial) -> list[Experiment]:
     Its restart has also repaired whatever the absence of its other servers did to it.
     """
     bench = trial.bench
-    broken = {found.service for found in bench.recorder.result.findings if found.id in trial.row.findings}
+    broken = {trial.tentative.service} if trial.tentative else set()
     servers: set[str] = set()
     for caller in broken | set(map(bench.service_of, trial.row.exits)):
         callees = {link.callee for link in _links_to_targets(trial) if link.caller == caller}

@@ -8,7 +8,7 @@ from shoal.scenario.planner.evidence.breakage import SERIES_S, find_symptoms, ha
 from shoal.scenario.planner.evidence.runs import ANSWERED, UserTestsResult, link_of
 from shoal.scenario.planner.experiment import Method
 from shoal.scenario.planner.recorder import BROKEN_KINDS, finding_id
-from shoal.scenario.planner.trials.diagnosis import diagnose, keep_passing, kind_of_breakage
+from shoal.scenario.planner.trials.diagnosis import RECENT_RUNS, diagnose, keep_passing, kind_of_breakage
 from shoal.scenario.planner.trials.exits import ailing_containers, error_exits, report_exits
 from shoal.scenario.planner.trials.leftovers import excuse_leftovers, is_known_leftover
 from shoal.scenario.planner.trials.trial import FaultedRun, Trial
@@ -17,6 +17,8 @@ from shoal.scenario.results.try_findings import TryFinding
 
 BREAKER_FACTOR = 2.2
 """A circuit breaker gets this many times `--settle` to close. Common libraries wait for a minute."""
+NAME_CACHE_FACTOR = 1.4
+"""The same for a new address. gRPC and Java keep a resolved name for 30 s."""
 BUSY_EXTRA_S = 60.0
 """How much longer the tests are repeated while the machine's load may explain their failure."""
 
@@ -93,23 +95,29 @@ async def _is_time_over(trial: Trial, after: list[UserTestsResult]) -> bool:
         started |= {bench.service_of(container) for container, _ in exits}
         limit_s = max(limit_s, min(fault_s, BACKOFF_MAX_S) + bench.start_time_s(started))
     limit_s = max(limit_s, bench.start_time_s(started))
-    if _looks_like_open_breaker(trial, after[-1]):
+    if experiment.method is Method.NEW_ADDRESS:
+        limit_s = max(limit_s, NAME_CACHE_FACTOR * bench.options.settle_s)
+    if any(_looks_like_open_breaker(trial, run) for run in after[-RECENT_RUNS:]):
         limit_s = max(limit_s, BREAKER_FACTOR * bench.options.settle_s)
     if not after[-1].problem:  # a container is unhealthy until its next health check
         limit_s += BACKOFF_MAX_S
     if trial.excuses_for(after[-1]):
         limit_s += BUSY_EXTRA_S
     # Only a run that begins after the time is over shows that the time was not enough.
-    return len(after) > 1 and after[-1].began >= max(trial.healed, trial.listening) + limit_s
+    # A further run follows, so that no restart gets the credit for a recovery during that run.
+    return len(after) > 1 and after[-2].began >= max(trial.healed, trial.listening) + limit_s
 
 
 def _looks_like_open_breaker(trial: Trial, run: UserTestsResult) -> bool:
-    """Return whether a service answers its requests without even trying the callee that was in trouble."""
+    """Return whether a service answers its requests without even trying a call that was in trouble."""
     opened = [flow for flow in trial.stage.calls.connections() if flow.opened >= run.began]
     symptoms = find_symptoms([run], opened, trial.usual)
     answering = {call.callee for call in run.calls if call.outcome in ANSWERED}
-    shunned = symptoms.silent - symptoms.failing
-    return any(link.caller in answering and link.callee in trial.experiment.services for link in shunned)
+    shunned = {link for link, _ in trial.usual.regular - set(map(trial.usual.key_of, run.calls))}
+    return any(
+        link.caller in answering and link.callee in trial.experiment.services
+        for link in shunned - symptoms.failing
+    )
 
 
 def _has_met_known_damage(trial: Trial) -> bool:

@@ -85,6 +85,8 @@ class Trial:
     """Whether the row is recorded later, because a held reply still waits."""
     may_hide_more: bool = False
     """Whether the search for a culprit has restarted other suspects, so that the experiment is repeated."""
+    tentative: TryFinding | None = None
+    """A finding about several servers, which counts only if none of them causes it alone."""
     _effect: Effect | None = None
     _created: float = field(default_factory=time.monotonic)
 
