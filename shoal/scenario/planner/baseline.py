@@ -115,6 +115,12 @@ async def measure_baseline(
     consumers = {link.caller for link in used} - serving
     in_background = consumers | {site.link.caller for site in usual.sites if not site.is_awaited}
     busy, idle = await _watch_background(stage, runs, sorted(in_background - {TESTS, options.tester}))
+    only_for_jobs = [
+        Link(link.caller, link.callee)
+        for link in used
+        if link.caller in idle and not link.is_kept_open
+        if not any(message.mark.callee == link.callee for message in idle[link.caller])
+    ]
     printed = await stage.run.testbed.read_container_output()
     started = {
         program.container: program.running_since
@@ -132,7 +138,7 @@ async def measure_baseline(
         start_s={container: max(0.0, first.began - since) for container, since in started.items()},
         connects_after_s={
             link: max(0.0, call.began - started.get(call.connection.caller_container, call.began))
-            for link, call in calls_at_start(stage.calls.calls_between(-math.inf)).items()
+            for link, call in calls_at_start(stage.calls.calls_between(-math.inf), only_for_jobs).items()
         },
         log_forms={mask_numbers_and_ids(line.what) for line in printed.lines},
         jobs=set(await stage.exit_codes()),

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from shoal.node.model.call_protocols import CallProtocol
-from shoal.scenario.planner.evidence.runs import Link, link_of, parent_of, verb_of
+from shoal.scenario.planner.evidence.runs import Link, is_work, link_of, parent_of, verb_of
 from shoal.scenario.planner.evidence.usual import UsualCalls
 from shoal.scenario.results.experiments import TESTS, CallGraphEdge
 from shoal.scenario.worlds.calls import Call, Connection
@@ -39,9 +39,18 @@ def _edge(link: Link, connections: list[Connection], usual: UsualCalls) -> CallG
     )
 
 
-def calls_at_start(calls: Sequence[Call]) -> dict[Link, Call]:
-    """Return the first call of each link whose caller connects without a request that needs it."""
+def calls_at_start(calls: Sequence[Call], only_for_jobs: Collection[Link]) -> dict[Link, Call]:
+    """Return the first call of each link whose caller connects without a request or a job that needs it.
+
+    ``only_for_jobs`` are the links that keep no connection, and that an idle worker does not use.
+    """
     first: dict[Link, Call] = {}
     for call in calls:
         first.setdefault(link_of(call), call)
-    return {link: call for link, call in first.items() if parent_of(call, calls) is None}
+    later_kinds = {(link_of(call), call.kind) for call in calls if call is not first[link_of(call)]}
+    return {
+        link: call
+        for link, call in first.items()
+        if parent_of(call, calls) is None
+        and not (link in only_for_jobs and is_work(call) and (link, call.kind) in later_kinds)
+    }

@@ -89,7 +89,8 @@ async def restart_repeatedly(trial: Trial) -> None:
         return polls <= set(map(trial.usual.key_of, stage.calls.calls_between(trial.healed)))
 
     are_tests_slow = bench.baseline.took_s > RESUME_S
-    for done in range(RESTARTS_MAX):
+    most = RESTARTS_MAX // 2 if are_tests_slow else RESTARTS_MAX
+    for done in range(most):
         is_long = stage.now() >= trial.began + RESTARTS_SHARE * bench.options.outage_s
         if done >= RESTARTS_MIN and (is_long or not expected):
             break

@@ -114,7 +114,8 @@ async def drop_idle_connections(trial: Trial) -> None:
             calls=shown,
         )
         trial.report(finding, run)
-    await recover(trial)
+    trial.healed = run.ended if run.problem else run.began
+    await recover(trial, run)
 
 
 async def _wait_for_idle_connections(trial: Trial) -> list[Connection]:
