@@ -26,7 +26,7 @@ from shoal.scenario.planner.recorder import BROKEN_KINDS, ResultRecorder, new_fi
 from shoal.scenario.planner.replay import confirmations, experiments_to_replay
 from shoal.scenario.planner.stage import ExperimentsStopped, Inconclusive, ProjectUnderTest, Tests
 from shoal.scenario.planner.trials.outages import plan_follow_ups
-from shoal.scenario.planner.trials.recovery import recover
+from shoal.scenario.planner.trials.recovery import drop_if_result_is_known, recover
 from shoal.scenario.planner.trials.table import PROCEDURES
 from shoal.scenario.planner.trials.trial import NotMade, Trial
 from shoal.scenario.planner.workbench import StartProject, Workbench
@@ -232,6 +232,7 @@ async def _carry_out(trial: Trial) -> bool:
     """Make an experiment, and return whether it has a row. Raises Inconclusive."""
     bench, experiment = trial.bench, trial.experiment
     try:
+        drop_if_result_is_known(trial)
         trial.may_hide_more = True
         while trial.may_hide_more:
             trial.may_hide_more = False

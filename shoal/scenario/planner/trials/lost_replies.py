@@ -147,7 +147,7 @@ def _report_unsafe_retry(trial: Trial, harm: _Harm, run: UserTestsResult, contro
         first.callee,
         kind,
         evidence=(
-            f"{first.callee} got {kind} twice within {second.began - first.began:.2f} s. "
+            f"{first.callee} got {kind} twice within {1000 * (second.began - first.began):,.0f} ms. "
             f"In 2 of 2 tries, {failure}.",
             "Control: the tests passed when the request was lost instead, so that it arrived once.",
         ),

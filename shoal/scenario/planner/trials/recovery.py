@@ -11,10 +11,11 @@ from shoal.scenario.planner.recorder import BROKEN_KINDS, finding_id
 from shoal.scenario.planner.trials.diagnosis import RECENT_RUNS, diagnose, keep_passing, kind_of_breakage
 from shoal.scenario.planner.trials.exits import ailing_containers, error_exits, report_exits
 from shoal.scenario.planner.trials.leftovers import excuse_leftovers, is_known_leftover
-from shoal.scenario.planner.trials.trial import FaultedRun, Trial
+from shoal.scenario.planner.trials.trial import FaultedRun, NotMade, Trial
 from shoal.scenario.results.experiments import TESTS
 from shoal.scenario.results.try_findings import TryFinding
 
+RECONNECTION_METHODS = (Method.QUIET_RESTART, Method.REPEATED_RESTART, Method.LONG_OUTAGE, Method.LOSE_HOST)
 BREAKER_FACTOR = 2.2
 """A circuit breaker gets this many times `--settle` to close. Common libraries wait for a minute."""
 NAME_CACHE_FACTOR = 1.4
@@ -143,17 +144,39 @@ async def _restart_known_culprits(trial: Trial, ailing: dict[str, str]) -> bool:
     containers |= set(bench.containers_of(finding.service for finding in known))
     if not containers:
         return False
-    if bench.options.replayed is None:
-        for finding in known:
-            trial.add_gap(
-                f"whether {finding.service} recovers from similar faults", f"{finding.id} hides that"
-            )
+    _note_hidden_results(trial, known)
     culprits = set(map(bench.service_of, containers))
     await bench.wait_until_listening(set(trial.experiment.services) - culprits)
     await trial.stage.restart(sorted(containers))
     trial.restarted |= culprits
     trial.update_row(reasons=(*trial.row.reasons, f"Shoal restarted {', '.join(sorted(culprits))}"))
     return True
+
+
+def _note_hidden_results(trial: Trial, known: list[TryFinding]) -> None:
+    if trial.bench.options.replayed is None:
+        for finding in known:
+            trial.add_gap(
+                f"whether {finding.service} recovers from similar faults", f"{finding.id} hides that"
+            )
+
+
+def drop_if_result_is_known(trial: Trial) -> None:
+    """Raise NotMade if an experiment only ends connections of callers that are known not to reconnect."""
+    bench, experiment = trial.bench, trial.experiment
+    is_of_poll = experiment.site is not None and experiment.site.is_blocking
+    if bench.options.replayed is not None or not (experiment.method in RECONNECTION_METHODS or is_of_poll):
+        return
+    expected = {
+        finding_id("stays-broken", link.caller, link.callee)
+        for link in bench.baseline.links
+        if link.callee in experiment.services and experiment.caller in ("", link.caller)
+        if link.is_kept_open or (link.caller, link.callee) in bench.baseline.connects_after_s
+    }
+    known = [finding for finding in bench.recorder.result.findings if finding.id in expected]
+    if expected and len(known) == len(expected):
+        _note_hidden_results(trial, known)
+        raise NotMade
 
 
 def _explains_failure(finding: TryFinding, trial: Trial) -> bool:
