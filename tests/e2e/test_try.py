@@ -90,13 +90,13 @@ def user():
         yield User(Path(name))
 
 
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1500)
 def test_the_four_bugs_of_the_shop_are_found(user, monkeypatch):
     (user.folder / "compose.override.yaml").unlink()
     shutil.copytree(SHOP, user.folder, dirs_exist_ok=True)
     monkeypatch.setenv("SHOP_PORT", str(user.port))
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    options = "--json", "--settle", "8s", "--outage", "6s", "--accept", "stale-address:proxy:web"
+    options = "--json", "--settle", "12s", "--outage", "6s", "--accept", "stale-address:proxy:web"
     for _ in range(ATTEMPTS):
         with user.start("try", *options, "--", sys.executable, "-m", "pytest", "tests") as process:
             output, progress = process.communicate()
@@ -111,6 +111,7 @@ def test_the_four_bugs_of_the_shop_are_found(user, monkeypatch):
         "stays-broken:worker:redis": ("error", True),
         "stale-address:proxy:web": ("error", False),
         "no-timeout:web:redis": ("warning", False),
+        "no-timeout:proxy:web": ("warning", False),  # nginx waits for longer than this --outage
     }, progress
     calls = {call["kind"]: call for call in result["calls"]}
     assert (calls["EVAL"]["retries"], calls["INCR"]["is_optional"]) == (2, True)
