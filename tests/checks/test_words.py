@@ -59,7 +59,9 @@ def test_a_paraphrase_is_found_in_names_and_comments(line):
 
 
 def test_every_path_of_a_source_file_that_is_named_exists():
-    known = [f"/{path}" for top in ("node", "kvstore", "shoal", "tests") for path in _sources(top)]
+    known = [
+        f"/{path}" for top in ("node", "kvstore", "shoal", "tests", "examples") for path in _sources(top)
+    ]
     folders = {folder for path in known for folder in path.split("/")[1:-1]}
     missing = [
         f"{path}: {name}"

@@ -104,7 +104,7 @@ class CallProfile(msgspec.Struct, frozen=True, kw_only=True):
     retries: int | None = None
     """How often the caller repeated the call, for one request, while every attempt failed."""
     retry_pause_s: float | None = None
-    """The median pause between those attempts."""
+    """The upper quartile of the pauses between those attempts."""
     is_optional: bool | None = None
     """Whether the tests passed although every attempt failed."""
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import statistics
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -39,7 +38,7 @@ class Retry(NamedTuple):
 
 
 class Attempts(NamedTuple):
-    """How often a caller has made one call, and the median pause in between."""
+    """How often a caller has made one call, and the upper quartile of its pauses."""
 
     made: int
     pause_s: float | None
@@ -125,7 +124,8 @@ def count_attempts(hit: Call, calls: Sequence[Call], usual: UsualCalls) -> Attem
     if not is_given_up and "/" not in hit.kind:  # further calls of this kind may be further work
         attempts = [call for call in attempts if call.request_digest == hit.request_digest]
     pauses = [later.began - (call.ended or call.began) for call, later in itertools.pairwise(attempts)]
-    return Attempts(len(attempts), max(0.0, statistics.median(pauses)) if pauses else None)
+    # The median would hide a back-off around a driver that makes one immediate retry.
+    return Attempts(len(attempts), max(0.0, sorted(pauses)[3 * len(pauses) // 4]) if pauses else None)
 
 
 def is_retry_storm(attempts: Attempts, site: CallSite, run_s: float) -> bool:

@@ -109,6 +109,16 @@ def test_a_fallback_after_a_timeout_is_no_wrong_reply(answered, is_mixed_up):
     assert bool(waits.call_answered_without_its_reply(run, late, usual_notes())) == is_mixed_up
 
 
+def test_an_immediate_retry_inside_a_back_off_is_no_storm():
+    usual = usual_notes()
+    times = [second + offset for second in range(1, 9) for offset in (0, 0.001)]
+    tries = [call("web>db", "RPUSH", at, at, "broken") for at in times]
+    attempts = retries.count_attempts(
+        tries[0], run_of(call(">web", "POST /notes", 0, 80), *tries).calls, usual
+    )
+    assert not retries.is_retry_storm(attempts, usual.site_of(tries[0]), 1.0)
+
+
 def test_background_work_during_a_wait_is_no_timeout():
     usual, held = usual_notes(), call("web>db", "RPUSH", 1, None, "pending")
     background = call("web>db", "RPUSH", 26, 27, request_digest=7)
