@@ -82,11 +82,11 @@ class ResultRecorder:
         """Add remarks for the user, skipping duplicates."""
         self.update(notes=tuple(dict.fromkeys((*self.result.notes, *notes))))
 
-    def add_gap(self, what: str, because: str, experiment: str = "") -> None:
+    def add_gap(self, what: str, because: str, experiment: str = "", kind: str = "") -> None:
         """Record that something was not tested."""
         gaps = self.result.not_tested
         if not any((gap.what, gap.because) == (what, because) for gap in gaps):
-            self.update(not_tested=(*gaps, NotTested(what, because, experiment)))
+            self.update(not_tested=(*gaps, NotTested(what, because, experiment, kind)))
 
     def knows(self, finding: str) -> bool:
         """Return whether the finding with this id has been reported."""

@@ -122,6 +122,10 @@ def outcome_of_replay(finding: SavedFinding, result: TryCommandResult) -> CheckO
             Finding("check", confirmed[0], result.lasted_s, subject=finding.service, cause=finding.kind)
         )
     # The gaps of the experiments that only prepare the finding do not matter.
-    gaps = [gap for gap in result.not_tested if gap.experiment not in finding.experiments[1:-1]]
+    gaps = [
+        gap
+        for gap in result.not_tested
+        if gap.experiment not in finding.experiments[1:-1] and gap.kind in ("", finding.kind)
+    ]
     reasons = [*result.verdict.undecided, *(f"not tested: {gap.what}, because {gap.because}" for gap in gaps)]
     return claim.unchecked(*reasons) if reasons else claim.held()

@@ -116,3 +116,5 @@ class NotTested(msgspec.Struct, frozen=True):
     because: str
     experiment: str = ""
     """The first experiment that has left this gap; "" if the plan has."""
+    kind: str = ""
+    """The only kind of finding that the gap can hide; "" if it can hide any."""

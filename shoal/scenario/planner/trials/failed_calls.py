@@ -40,7 +40,7 @@ async def fail_calls(trial: Trial) -> None:
         first = await trial.run_with_call_fault(step := structs.replace(step, times=attempts))
     if first.run.problem and site.link.caller in bench.baseline.workers and not site.is_blocking:
         what = f"whether {site.link.caller} finishes a job after a failed call to {site.link.callee}"
-        trial.add_gap(what, "the tests gave up before it did, and would have to wait longer")
+        trial.add_gap(what, "the tests gave up before it did, and would have to wait longer", "lost-job")
     is_suspect = site.is_write and site.is_awaited and await _is_success_without_write(trial, first)
     if not is_suspect:
         await recover_from_call_fault(trial, first)
@@ -121,10 +121,12 @@ async def _is_success_without_write(trial: Trial, faulted: FaultedRun) -> bool:
         return False
     what = f"whether {site.link.caller} hides a failed {site.kind}"
     if site.protocol in WEB and not site.serves_write:
-        trial.add_gap(what, "it makes that call for a read, so the call may be a query")
+        trial.add_gap(what, "it makes that call for a read, so the call may be a query", "false-success")
         return False
     if not was_taken_for_success(request, faulted.run, trial.usual):
-        trial.add_gap(what, f"its answer had status {request.status}, but may have held an error")
+        trial.add_gap(
+            what, f"its answer had status {request.status}, but may have held an error", "false-success"
+        )
         return False
     if bench.recorder.knows(finding_id("false-success", *site.link, site.kind)):
         return True

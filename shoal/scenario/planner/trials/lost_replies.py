@@ -70,7 +70,7 @@ async def judge_retry(
     control = await trial.run_with_call_fault(control_step, limit_s)
     if control.run.problem or (harm.failed is not first.run and (await trial.run_tests()).problem):
         what = f"whether {call.caller} can safely repeat {kind} to {call.callee}"
-        trial.add_gap(what, "the tests also fail if it arrives only once")
+        trial.add_gap(what, "the tests also fail if it arrives only once", "unsafe-retry")
         await recover(trial)
         return
     second = await trial.run_with_call_fault(step, limit_s)
@@ -95,7 +95,7 @@ async def _harm_of_retry(trial: Trial, faulted: FaultedRun) -> _Harm | None:
         done = count_marks(messages_of(service, all_calls(trial.stage), run.began, trial.stage.now()))
         if trial.bench.baseline.marks[service] - done and not _has_usual_duration(trial, run):
             what = f"whether {service} can safely repeat {trial.site.kind} to {retry.first.callee}"
-            trial.add_gap(what, "the tests gave up before the job was done")
+            trial.add_gap(what, "the tests gave up before the job was done", "unsafe-retry")
             return None
     return _Harm(retry, run)
 

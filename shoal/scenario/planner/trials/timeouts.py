@@ -146,7 +146,7 @@ def _record_timeout(hold: _Hold, call: Call, end: WaitEnd) -> None:
     else:
         bench.recorder.measure(trial.site, waited_s=waited_s)
         reason = "the connection broke first" if call.outcome == "broken" else "its own caller gave up first"
-        trial.add_gap(f"the timeout of {link.caller} for {link.callee}", reason)
+        trial.add_gap(f"the timeout of {link.caller} for {link.callee}", reason, "no-timeout")
     bench.reuses_connection[link] = bench.reuses_connection.get(link) or call.connection.closed is None
 
 
@@ -170,14 +170,14 @@ async def _finish_wait(hold: _Hold, call: Call, run: UserTestsResult) -> None:
         )
         if retry is not None and retry.first is call:
             what = f"whether {caller} can safely repeat {site.kind} after its timeout"
-            trial.add_gap(what, "the tests gave up first")
+            trial.add_gap(what, "the tests gave up first", "unsafe-retry")
         return
     await trial.heal(hold.fault)
     was_waiting = await stage.wait_until(lambda: was_still_waiting(call, released, hold.calls), RESUME_S)
     await hold.release()
     if not was_waiting:
         what = f"the timeout of {caller} for {callee}"
-        trial.add_gap(what, "nothing showed whether it still waited")
+        trial.add_gap(what, "nothing showed whether it still waited", "no-timeout")
         bench.unmeasurable.add(site.link)
         if bench.options.fail_on == "hangs" and site.is_awaited:
             trial.leave_undecided(f"{what} is unknown: give the tests a timeout above {limit_s:g} s")

@@ -205,9 +205,9 @@ class Trial:
         experiments = [name, *earlier, name] if earlier else [name]
         self.bench.recorder.add_finding(replace(finding, experiment=name), experiments)
 
-    def add_gap(self, what: str, because: str) -> None:
-        """Record that the experiment has left something untested."""
-        self.bench.recorder.add_gap(what, because, self.experiment.name)
+    def add_gap(self, what: str, because: str, kind: str = "") -> None:
+        """Record that the experiment has left something untested, which can hide a finding of this kind."""
+        self.bench.recorder.add_gap(what, because, self.experiment.name, kind)
 
     def leave_undecided(self, reason: str) -> None:
         """Record that the experiment can neither accuse the application nor clear it."""

@@ -108,6 +108,7 @@ def test_a_replay_tries_the_calls_that_have_replaced_its_call():
 def test_a_replay_judges_only_its_own_finding_and_does_not_pass_with_a_gap():
     assert outcome_of_replay(SAVED, recorder_with("unsafe-retry").result).state == "violated"
     other = recorder_with("stays-broken")
+    other.add_gap("the timeout", "the connection broke first", SAVED.experiments[0], "no-timeout")
     assert outcome_of_replay(SAVED, other.result).state == "held"
     other.add_gap("the retry", "the call did not come again", SAVED.experiments[0])
     assert outcome_of_replay(SAVED, other.result).state == "unchecked"
