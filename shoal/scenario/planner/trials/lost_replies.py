@@ -44,6 +44,9 @@ async def lose_reply(trial: Trial) -> None:
     if parent and parent.outcome == "failed" and not repetitions_of(first.hit, first.run.calls, trial.usual):
         trial.bench.reports_errors.add(trial.site)
         trial.bench.recorder.measure(trial.site, retries=0)
+        if trial.bench.options.replayed is None:
+            what = f"what {first.hit.caller} leaves half done after a lost reply"
+            trial.add_gap(what, "the request fails although its write is done, and Shoal does not repeat it")
     await judge_retry(trial, first, step, LoseRequestStep(times=1, **scope))
 
 
