@@ -178,7 +178,7 @@ class TryRunner:
             file = next((files[name] for name in row.findings if name in failing), None)
             if row.is_bad and file is None:
                 saved = SavedFinding(kind=ANY_FAILURE, service=row.service, experiments=(row.name,))
-                file = self._save_scenario(saved, row.name)
+                file = self._save_scenario(saved, known_secrets.mask_text(row.name))
             rows.append(replace(row, **(file or {})))
         findings = tuple(replace(found, **files[found.id]) for found in result.findings)
         return replace(result, rows=tuple(rows), findings=findings)

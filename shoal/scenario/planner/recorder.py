@@ -9,6 +9,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from shoal.masking.known import known_secrets
 from shoal.scenario.planner.evidence.usual import CallSite
 from shoal.scenario.planner.options import ExperimentProgressListener, TryCommandOptions
 from shoal.scenario.results.experiments import TESTS, ExperimentResultRow, TryCommandResult
@@ -22,12 +23,12 @@ BROKEN_KINDS = ("stays-broken", "stale-address", "gives-up", "dead-connection", 
 
 
 def finding_id(kind: str, service: str, callee: str = "", call: str = "") -> str:
-    """Return the name of a cause, which needs no quotes in a shell."""
+    """Return the name of a cause, which needs no quotes in a shell, and holds no known secret."""
     parts = [
         kind,
         service,
         "" if kind in KINDS_OF_A_SERVICE else callee,
-        call if kind in KINDS_OF_ONE_CALL else "",
+        known_secrets.mask_text(call) if kind in KINDS_OF_ONE_CALL else "",
     ]
     return ":".join("-".join(re.findall(r"[\w.-]+", part.replace("*", "_"))) for part in parts if part)
 

@@ -6,6 +6,7 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
+from shoal.masking.known import known_secrets
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.planner.baseline import FaultFreeBaseline
 from shoal.scenario.planner.layout import scenario_for_compose_project
@@ -127,3 +128,11 @@ def test_a_replay_judges_only_its_own_finding_and_does_not_pass_with_a_gap():
 def test_a_key_that_the_experiments_would_ignore_is_refused(keys, wrong):
     scenario = model.Scenario(title="notes", compose="compose.yaml", **({"finding": SAVED} | keys))
     assert [key for key, _ in finding_problems(scenario)] == wrong
+
+
+def test_a_secret_in_a_path_stays_out_of_the_id_that_names_the_saved_file(monkeypatch, request):
+    monkeypatch.setenv("API_TOKEN", "zqxwvplumbrokt")
+    request.addfinalizer(known_secrets.clear)
+    known_secrets.add_environment()
+    finding = new_finding("unsafe-retry", "web", "It is wrong.", "chat", "POST /hooks/zqxwvplumbrokt")
+    assert finding.id == "unsafe-retry:web:chat:POST-hooks-secret-API_TOKEN"
