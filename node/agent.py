@@ -87,7 +87,7 @@ from .observe.latency import LatencyRecorder, TimedControlRpcTransport, TimedSto
 from .observe.metrics import MetricsReader
 from .observe.overview import HostOverviewBuilder
 from .observe.status import InvariantStateReader, NodeStatusReader
-from .observe.system import SystemInfoProvider
+from .observe.system import SystemInfoProvider, describe_host
 from .plugins.compensations import PluginUndoLog
 from .plugins.plugin import PluginTable
 from .runtime.console import Console
@@ -151,7 +151,7 @@ class Agent:
             deps.control, self.faults, deps.clock, self.address_book.node_at_control_address
         )
         self.calls = wrap.control(TimedControlRpcTransport(calls, self.call_times))
-        self.membership = Membership(self.swarm_cache, self.config, self.calls)
+        self.membership = Membership(self.swarm_cache, self.config, self.calls, deps.architecture)
         self.key_rotation = OverlayKeyRotator(
             self.swarm_cache, self.membership, clock, deps.key_rng, self.telemetry, self.config.key_rotation_s
         )
@@ -473,8 +473,7 @@ def _build_engine_api_backend(agent: Agent, me: bootstrap.PersistentNodeIdentity
         builder=agent.builder,
         volumes=agent.volumes,
         system=SystemInfoProvider(
-            agent.config,
-            me.engine_id,
+            describe_host(agent.config, me.engine_id, agent.membership.resources),
             agent.drivers,
             agent.instances.runtimes,
             agent.unreadable,

@@ -24,6 +24,7 @@ from .interfaces import (
     Telemetry,
     Underlay,
 )
+from .model.host_resources import DEFAULT_ARCHITECTURE
 from .programs.simulated_runtime import SimulatedRuntime
 from .runtime.runtime import Runtime
 from .state.store_cache import Fold, update_view_in_place
@@ -75,3 +76,5 @@ class NodeIoDependencies:
     internet: InternetConnector | None = None
     """The connection to the internet; None if the hosts' LAN has no gateway."""
     interceptors: StoreAndRpcInterceptors = StoreAndRpcInterceptors()
+    architecture: str = DEFAULT_ARCHITECTURE
+    """The machine's architecture, as uname(2) names it."""

@@ -249,7 +249,9 @@ class DockerfileBuild:
             )
         else:
             fits = image is not None and (
-                not platform or image.parsed_oci_config.platform.runs_on_platform(platform)
+                not platform
+                or bool(image.parsed_oci_config.base)
+                or image.parsed_oci_config.platform.runs_on_platform(platform)
             )
             is_good = fits and not self._options.pulls
         if image is None or not is_good:

@@ -29,6 +29,7 @@ from ..config import NodeConfig
 from ..datapath.drops import EXPLANATIONS, DropReason
 from ..dependencies import NodeIoDependencies
 from ..errors import InvalidParameter, NodeError, TimedOut
+from ..images.content import EmptyImageContentStore
 from ..interfaces import Channel, Telemetry
 from ..observe.swarm_events import SwarmEventEmitter
 from ..rpc.v1.chaos_pb2_grpc import add_ChaosServiceServicer_to_server
@@ -190,6 +191,8 @@ async def _start_node_components(
         plugins,
         runtime.set_node_dependencies,
         swarm_stores=stores,
+        content=EmptyImageContentStore(os.uname().machine),
+        architecture=os.uname().machine,
     )
     if not _has_unauthenticated_tcp_api(config):  # otherwise any caller could use this machine's network
         deps = replace(deps, content=DiskImageStorage(config, runtime), internet=RealInternetConnector())

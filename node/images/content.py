@@ -22,7 +22,8 @@ import msgspec
 
 from ..errors import Failed, Unavailable
 from ..model.container import ContainerRecord
-from ..model.image import ImageBaseAndLayers, ImageRecord, Layer
+from ..model.host_resources import DEFAULT_ARCHITECTURE
+from ..model.image import ImageBaseAndLayers, ImageRecord, Layer, go_architecture
 from ..model.reference import ImageReference
 
 ReportProgress = Callable[[dict[str, Any]], Awaitable[None]]
@@ -265,9 +266,11 @@ class ImageContentStore(Protocol):
 class EmptyImageContentStore:
     """The empty layer store of a simulated cluster, which has only built-in images and no registries."""
 
-    architecture = "amd64"
     asks_docker_hub = False
     _REASON = "a simulated cluster has only built-in images; `shoal up` without --simulated has all"
+
+    def __init__(self, machine: str = DEFAULT_ARCHITECTURE) -> None:
+        self.architecture = go_architecture(machine)
 
     def restricted_for_container(self, check: Callable[[ImageRecord], None]) -> ImageContentStore:
         return self

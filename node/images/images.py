@@ -90,6 +90,11 @@ class Images:
                 return begun[0]
         raise NotFound(f"No such image: {name}")
 
+    def architecture_of(self, image: ImageRecord) -> str:
+        """Return an image's architecture. A built-in base has this host's, as it is made of its programs."""
+        description = image.parsed_oci_config
+        return self._content.architecture if description.base else description.architecture
+
     def containers_using(self, image: ImageRecord) -> Sequence[ContainerRecord]:
         """Return the containers created from an image."""
         return [

@@ -154,7 +154,7 @@ class ImageTransferManager:
         if image is not None and built_in is not None and image.id == built_in.id:
             return {
                 "Descriptor": {"mediaType": MANIFEST_TYPE, "digest": image.id, "size": len(image.document)},
-                "Platforms": [{"architecture": image.parsed_oci_config.architecture, "os": "linux"}],
+                "Platforms": [{"architecture": self._images.architecture_of(image), "os": "linux"}],
             }
         async with self._content.connect_to_registry(name, credentials) as registry:
             return await registry.fetch_distribution_info()

@@ -11,8 +11,8 @@ from .times import NEVER
 
 ENGINE_VERSION = "28.2.2"
 """The Docker Engine release whose behaviour is emulated."""
-SYSTEM, ARCHITECTURE = "linux", "x86_64"
-"""The platform of every node, in the kernel's naming."""
+SYSTEM = "linux"
+"""The operating system of every node."""
 API_VERSION = (1, 50)
 API_VERSION_MIN = (1, 24)
 

@@ -16,6 +16,8 @@ from ..settings import parse_size_in_bytes
 COUNTED, NAMED = "DiscreteResourceSpec", "NamedResourceSpec"
 UNASSIGNABLE = "="
 """A kind that no host can have."""
+DEFAULT_ARCHITECTURE = "x86_64"
+"""The architecture of simulated hosts on every machine, so that a seed gives the same run everywhere."""
 
 
 class HostResources(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -27,12 +29,16 @@ class HostResources(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     cpus: int = 1
     memory_bytes: int = 1024**3
     generic: tuple[str, ...] = ()
+    architecture: str = DEFAULT_ARCHITECTURE
+    """The architecture of the CPUs, as uname(2) names it."""
 
     @classmethod
-    def from_config(cls, config: NodeConfig) -> HostResources:
+    def from_config(cls, config: NodeConfig, architecture: str = DEFAULT_ARCHITECTURE) -> HostResources:
         """Read the CPUs, memory and generic resources that a node offers from its configuration."""
         memory = parse_size_in_bytes(config.memory)
-        return cls(cpus=config.cpus, memory_bytes=memory, generic=config.generic_resources)
+        return cls(
+            cpus=config.cpus, memory_bytes=memory, generic=config.generic_resources, architecture=architecture
+        )
 
 
 def parse_generic_resources(resources: Iterable[str]) -> list[tuple[str, int | str]]:

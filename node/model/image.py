@@ -68,6 +68,11 @@ class Platform(msgspec.Struct, frozen=True, omit_defaults=True):
         return steps > 0, abs(steps)
 
 
+def go_architecture(machine: str) -> str:
+    """Return the name that Go and registries have for a machine of uname(2): "arm64" for "aarch64"."""
+    return _parse_platform(machine).architecture
+
+
 def _parse_platform(text: str) -> Platform:
     """Parse an image platform such as "linux/arm/v7", normalizing its names as containerd/platforms does.
 

@@ -9,7 +9,7 @@ import msgspec
 from ..config import NodeConfig
 from ..containers.runtimes import Runtimes
 from ..drivers.base import Driver
-from ..model.facts import ARCHITECTURE, StaticNodeInfo
+from ..model.facts import StaticNodeInfo
 from ..model.host_resources import HostResources
 from ..state.unreadable import UnreadableRecordReporter
 
@@ -17,33 +17,38 @@ OPERATING_SYSTEM = "Shoal (a simulated Docker host)"
 KERNEL = "0.0.0-shoal"
 
 
+def describe_host(config: NodeConfig, engine_id: str, resources: HostResources) -> StaticNodeInfo:
+    """Return the facts of a node that do not depend on its drivers and runtimes."""
+    return StaticNodeInfo(
+        id=engine_id,
+        name=config.name,
+        cpus=resources.cpus,
+        memory_bytes=resources.memory_bytes,
+        generic_resources=resources.generic,
+        kernel=KERNEL,
+        operating_system=OPERATING_SYSTEM,
+        architecture=resources.architecture,
+        directory=str(config.directory),
+        network_drivers=(),
+        address_pools=tuple((pool.base, pool.size) for pool in config.default_address_pools),
+    )
+
+
 class SystemInfoProvider:
     """Returns the facts that `docker info` and `docker version` show."""
 
     def __init__(
         self,
-        config: NodeConfig,
-        engine_id: str,
+        host: StaticNodeInfo,
         drivers: Mapping[str, Driver],
         runtimes: Runtimes,
         unreadable: UnreadableRecordReporter,
         swarm_warnings: Callable[[], Iterable[str]],
     ) -> None:
-        resources = HostResources.from_config(config)
-        self._facts = StaticNodeInfo(
-            id=engine_id,
-            name=config.name,
-            cpus=resources.cpus,
-            memory_bytes=resources.memory_bytes,
-            generic_resources=resources.generic,
-            kernel=KERNEL,
-            operating_system=OPERATING_SYSTEM,
-            architecture=ARCHITECTURE,
-            directory=str(config.directory),
-            network_drivers=(),
+        self._facts = msgspec.structs.replace(
+            host,
             runtimes=tuple(runtimes.names),
             security_options=tuple(runtimes.default_runtime.security_options),
-            address_pools=tuple((pool.base, pool.size) for pool in config.default_address_pools),
         )
         self._runtimes = runtimes
         self._drivers = drivers

@@ -207,7 +207,7 @@ def _image_record(image: Image) -> ImageRecord:
         created=datetime.fromisoformat(CREATED), created_by="Shoal", comment=image.imitation_warning
     )
     description = Description(
-        architecture="amd64",
+        architecture="amd64",  # part of the id, which stored containers refer to; hosts report their own
         os="linux",
         created=step.created,
         comment=step.comment,

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network
 
-from ..model.facts import ARCHITECTURE, SYSTEM
+from ..model.facts import SYSTEM
 from ..model.member import NodeRecord
 
 OPERATORS = ("==", "!=")
@@ -93,6 +93,6 @@ def _node_property(node: NodeRecord, key: str) -> str | None:
         "node.hostname": node.name,
         "node.role": node.role,
         "node.platform.os": SYSTEM,
-        "node.platform.arch": ARCHITECTURE,
+        "node.platform.arch": node.resources.architecture,
     }
     return known.get(key.lower(), node_label_value(node, key))

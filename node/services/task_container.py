@@ -13,7 +13,7 @@ from ..errors import Failed
 from ..model import host_resources
 from ..model.access import access_limit_of
 from ..model.container import ContainerSpec
-from ..model.facts import ARCHITECTURE, SYSTEM
+from ..model.facts import SYSTEM
 from ..model.network import EndpointSpec, NetworkRecord
 from ..model.service import TaskRecord
 from ..model.service_spec import DnsConfig, ServicePort, TaskContainerSpec, TaskSpec
@@ -29,12 +29,13 @@ def template_values(task: TaskRecord, view: View, host: str) -> Values:
     """Return a task's values for templates such as "{{.Task.Slot}}". ``host`` is the name of its node."""
     service = view.services.by_id.get(task.service)
     labels = service.spec.labels if service is not None else {}
+    resources = view.nodes[host].resources if host in view.nodes else host_resources.HostResources()
     return {
         "Service": {"ID": task.service, "Name": task.service_name, "Labels": labels},
         "Node": {
             "ID": task.node,
             "Hostname": host,
-            "Platform": {"Architecture": ARCHITECTURE, "OS": SYSTEM},
+            "Platform": {"Architecture": resources.architecture, "OS": SYSTEM},
         },
         "Task": {"ID": task.id, "Name": task.name, "Slot": str(task.slot or task.node)},
     }

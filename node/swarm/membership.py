@@ -60,7 +60,9 @@ class Membership:
     The same object is reused when the node leaves one swarm and joins another.
     """
 
-    def __init__(self, cache: StoreCache, config: NodeConfig, control: ControlRpcTransport) -> None:
+    def __init__(
+        self, cache: StoreCache, config: NodeConfig, control: ControlRpcTransport, architecture: str
+    ) -> None:
         lan_address = config.lan_address.partition("/")[0]
         self.record = NodeRecord(
             id="", name=config.name, role="worker", created=NEVER, lan_address=lan_address
@@ -77,7 +79,7 @@ class Membership:
             data_port=config.data_port,
             cable_port=config.cable_port,
         )
-        self._resources = HostResources.from_config(config)
+        self.resources = HostResources.from_config(config, architecture)
         self.public_key = b""
         """The key with which other nodes seal secrets for this node."""
         self.health: dict[str, MemberHealth] = {}
@@ -173,7 +175,7 @@ class Membership:
         if recorded is not None and recorded.id == record.id:
             # A node may come back at another address, as a container does.
             record = msgspec.structs.replace(recorded, lan_address=record.lan_address, port=record.port)
-        record = msgspec.structs.replace(record, public_key=self.public_key, resources=self._resources)
+        record = msgspec.structs.replace(record, public_key=self.public_key, resources=self.resources)
         lease = await self._cache.store.grant(lease_s)
         key = keys.NODES + self.me.name
         operations: list[Put] = [Put(keys.MEMBERS + self.me.name, encode(self.me), lease)]

@@ -28,7 +28,7 @@ def render_image_list_entry(image: ImageRecord) -> dict[str, Any]:
     }
 
 
-def render_image_inspect(image: ImageRecord) -> dict[str, Any]:
+def render_image_inspect(image: ImageRecord, architecture: str) -> dict[str, Any]:
     """Build the response to GET /images/{name}/json."""
     description = image.parsed_oci_config
     return {
@@ -41,7 +41,7 @@ def render_image_inspect(image: ImageRecord) -> dict[str, Any]:
         "DockerVersion": "",
         "Author": description.author,
         "Config": image.container_defaults,
-        "Architecture": description.architecture,
+        "Architecture": architecture,
         **({"Variant": description.variant} if description.variant else {}),
         "Os": description.os,
         "Size": image_size_bytes(image),

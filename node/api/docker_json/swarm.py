@@ -66,8 +66,7 @@ def render_node(
 ) -> dict[str, Any]:
     """Build the JSON of a swarm node for `docker node inspect` and `ls`.
 
-    The architecture and the network drivers come from ``facts``, which describes the node that is serving the
-    request.
+    The network drivers come from ``facts``, which describes the node that is serving the request.
     """
     record, alive = details.record, details.member is not None
     generic = host_resources.generic_resources_to_json(record.resources.generic)
@@ -79,7 +78,7 @@ def render_node(
         "Spec": {"Labels": record.labels, "Role": record.role, "Availability": record.availability},
         "Description": {
             "Hostname": record.name,
-            "Platform": {"Architecture": facts.architecture, "OS": "linux"},
+            "Platform": {"Architecture": record.resources.architecture, "OS": "linux"},
             "Resources": {
                 "NanoCPUs": record.resources.cpus * NANOSECONDS,
                 "MemoryBytes": record.resources.memory_bytes,

@@ -14,6 +14,7 @@ from ...model import host_resources
 from ...model.container import ContainerRecord
 from ...model.event import EngineEvent
 from ...model.facts import API_VERSION, API_VERSION_MIN, ENGINE_VERSION, StaticNodeInfo
+from ...model.image import go_architecture
 from ...model.mount import VOLUME_DRIVER
 from ...model.times import NANOSECONDS
 from .containers import STORAGE_DRIVER
@@ -31,8 +32,6 @@ LIMITS = {
 FIREWALL, FIREWALL_SINCE = {"FirewallBackend": {"Driver": "iptables"}}, (1, 49)
 """The backend whose rules node/drivers/firewall.py emulates, and the first API version that shows it."""
 PLATFORM = "Shoal (simulated Docker host)"
-ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
-"""Maps the kernel's architecture names to Go's (GOARCH)."""
 
 
 def format_api_version(version: tuple[int, int]) -> str:
@@ -44,7 +43,7 @@ def version_response(facts: StaticNodeInfo) -> dict[str, Any]:
     """Build the response to GET /version."""
     common = {
         "ApiVersion": format_api_version(API_VERSION),
-        "Arch": ARCHITECTURES.get(facts.architecture, facts.architecture),
+        "Arch": go_architecture(facts.architecture),
         "BuildTime": "",
         "GitCommit": "simulated",
         "GoVersion": f"none (Python {sys.version_info.major}.{sys.version_info.minor})",

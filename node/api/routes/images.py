@@ -77,7 +77,8 @@ class ImageRoutes:
     @route("GET", "/images/{name}/json")
     async def inspect_image(self, _request: Request, name: str) -> Answer:
         """Return all data of one image."""
-        return json_response(image_json.render_image_inspect(self._images.find(name)))
+        image = self._images.find(name)
+        return json_response(image_json.render_image_inspect(image, self._images.architecture_of(image)))
 
     @route("GET", "/images/{name}/history")
     async def get_image_history(self, _request: Request, name: str) -> Answer:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
-from ...model.facts import ARCHITECTURE, SYSTEM
+from ...model.facts import SYSTEM
 from ...model.host_resources import reserved_resource_counts
 from ...model.service import TaskRecord
 from ...model.service_spec import Placement, Platform
@@ -51,7 +51,7 @@ class NodeEligibilityChecker:
             return "resources"
         if placement.constraints and not meets_constraints(load.node, placement.constraints):
             return "constraints"
-        if placement.platforms and not any(map(_is_supported_platform, placement.platforms)):
+        if placement.platforms and not any(_has_platform(load, wanted) for wanted in placement.platforms):
             return "platform"
         if self._ports & load.ports:
             return "ports"
@@ -73,6 +73,6 @@ class NodeEligibilityChecker:
         )
 
 
-def _is_supported_platform(platform: Platform) -> bool:
+def _has_platform(load: NodeLoad, platform: Platform) -> bool:
     architecture = ALSO_CALLED.get(platform.architecture, platform.architecture)
-    return architecture in ("", ARCHITECTURE) and platform.os in ("", SYSTEM)
+    return architecture in ("", load.node.resources.architecture) and platform.os in ("", SYSTEM)

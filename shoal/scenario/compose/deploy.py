@@ -6,19 +6,20 @@ All containers of a service run on one host, unless `place` or these keys spread
 from __future__ import annotations
 
 import itertools
+import os
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, TypeAlias
 
-from shoal.node.model.facts import ARCHITECTURE, SYSTEM
+from shoal.node.model.facts import SYSTEM
 from shoal.node.services.constraints import Constraint, parse
 
 Service: TypeAlias = Mapping[str, Any]
 """A service as `docker compose config` prints it."""
 
 _HOST = re.compile(r"node-[1-9]\d{0,3}", re.IGNORECASE)
-_PLATFORM = {"node.platform.os": SYSTEM, "node.platform.arch": ARCHITECTURE}
+_PLATFORM = {"node.platform.os": SYSTEM, "node.platform.arch": os.uname().machine}
 _OF_COMPOSE = ("replicas", "resources", "restart_policy")
 """The subkeys that Compose itself honors."""
 _OF_SHOAL = ("placement", "mode")

@@ -8,7 +8,7 @@ import pytest
 
 from shoal.node.config import ConfigError, NodeConfig
 from shoal.node.model.host_resources import HostResources
-from shoal.node.model.service_spec import Reservations, Resources, ServiceSpec
+from shoal.node.model.service_spec import Placement, Platform, Reservations, Resources, ServiceSpec
 from shoal.node.services.task_container import container_spec
 from shoal.node.services.validate_service import validate_service
 from tests.node.services.orchestra import Orchestra, template
@@ -91,3 +91,17 @@ def test_memory_is_written_as_for_docker(text):
 def test_a_wrong_amount_is_refused(key, value):
     with pytest.raises(ConfigError, match=f"^{key}: expected"):
         resources_of(**{key: value})
+
+
+@pytest.mark.parametrize(
+    "placement",
+    [
+        Placement(platforms=(Platform(architecture="arm64", os="linux"),)),
+        Placement(constraints=("node.platform.arch==aarch64",)),
+    ],
+)
+def test_a_task_goes_to_the_host_with_its_architecture(placement):
+    swarm = Orchestra(nodes=2)
+    swarm.put_node("node-2", resources=HostResources(architecture="aarch64"))
+    swarm.create("web", 2, task_template=template(placement=placement))
+    assert swarm.running() == ["1 n2", "2 n2"]
