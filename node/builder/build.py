@@ -37,9 +37,13 @@ from . import settings
 from .context import BuildContext
 from .copying import prepare_copy
 from .dockerfile import Instruction, InstructionError, check_flags_supported, parse
-from .mounts import parse_mount_flags
 from .running import RunInstructionExecutor
-from .stages import add_position_to_errors, evaluate_arg_instruction, split_into_stages
+from .stages import (
+    add_position_to_errors,
+    evaluate_arg_instruction,
+    referenced_stages_and_images,
+    split_into_stages,
+)
 from .step import BuildStepInputs, PreparedBuildStep
 
 PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "FTP_PROXY", "NO_PROXY", "ALL_PROXY")
@@ -148,7 +152,7 @@ class DockerfileBuild:
             *(
                 name
                 for instruction in stage.instructions
-                for name in _referenced_stages_and_images(instruction)
+                for name in referenced_stages_and_images(instruction)
             ),
         ):
             if (earlier := self._earlier_stage_index(number, name)) is not None:
@@ -293,15 +297,6 @@ class DockerfileBuild:
         image = derive_image(image, entry, built.layer, config=config, author=author)
         await self._report_output_line(f" ---> {short_digest(image.id)}")
         return image
-
-
-def _referenced_stages_and_images(instruction: Instruction) -> list[str]:
-    """Return the stages and images that an instruction names in `--from` or `--mount=from=`."""
-    with add_position_to_errors(instruction):
-        options = (
-            parse_mount_flags(instruction, str) if instruction.verb == "RUN" else [dict(instruction.flags)]
-        )
-    return [option["from"] for option in options if "from" in option]
 
 
 def _with_config_changes(image: ImageRecord, **changes: Any) -> ImageRecord:

@@ -42,6 +42,10 @@ class DockerfileError(InvalidParameter):
         self.reason = reason
 
 
+class UnsupportedSyntax(DockerfileError):
+    """Raised for a `# syntax` directive that names a frontend which only BuildKit can run."""
+
+
 class InstructionError(InvalidParameter):
     """Raised for an invalid Dockerfile instruction.
 
@@ -144,9 +148,8 @@ def _parse_escape_directive(lines: Sequence[str]) -> str:
             break
         name, value, where = found[1].lower(), found[2], Instruction(((number, line),), "")
         if name == "syntax" and not _SYNTAX.fullmatch(value):
-            raise where.add_position_to_error(
-                InstructionError(f"the syntax {value} is not supported: expected docker/dockerfile", value)
-            )
+            reason = f"the syntax {value} is not supported: expected docker/dockerfile"
+            raise UnsupportedSyntax(number, found.start(2) + 1, reason)
         if name == "escape" and value not in ("\\", "`"):
             raise where.add_position_to_error(
                 InstructionError("expected \\ or ` as the escape character", value)

@@ -88,6 +88,15 @@ def split_into_stages(
     return stages, outer
 
 
+def referenced_stages_and_images(instruction: Instruction) -> list[str]:
+    """Return the stages and images that an instruction names in `--from` or `--mount=from=`."""
+    with add_position_to_errors(instruction):
+        options = (
+            parse_mount_flags(instruction, str) if instruction.verb == "RUN" else [dict(instruction.flags)]
+        )
+    return [option["from"] for option in options if "from" in option]
+
+
 def _parse_stage(instruction: Instruction, outer: Mapping[str, str], before: Sequence[Stage]) -> Stage:
     base, *rest = instruction.argument_words
     if rest and not re.fullmatch(r"as [a-z][a-z0-9_.-]*", " ".join(rest).lower()):

@@ -48,6 +48,7 @@ class LiveScenarioRunner:
     cluster: str
     python: str
     allows_local: bool
+    local_images: bool
     _assignments: Sequence[str] = ()
     _search: SeedSearch[Result] | None = None
     _runs: VerdictTally[Result] = field(default_factory=VerdictTally)
@@ -123,6 +124,7 @@ class LiveScenarioRunner:
             beside=record,
             on_interrupt=count,
             allow_local=self.allows_local,
+            local_images=self.local_images,
         )
         count(result)
         return result
@@ -134,6 +136,8 @@ class LiveScenarioRunner:
         words = [word for option, value in given.items() if value for word in (option, value)]
         if self.allows_local:
             words.append("--allow-local")
+        if not self.local_images:
+            words.append("--no-local-images")
         return " ".join(
             [*self._assignments, suggested_command(f"play {shlex.join([str(self.file), *words])}")]
         )

@@ -72,6 +72,15 @@ def python_interpreter_option(command: Command) -> Command:
     )(command)
 
 
+def local_images_option(command: Command) -> Command:
+    """Add the option --no-local-images."""
+    return click.option(
+        "--no-local-images",
+        is_flag=True,
+        help="Take no images from your Docker or Podman engine. SHOAL_LOCAL_IMAGES=false does the same.",
+    )(command)
+
+
 def dask_options(command: Command) -> Command:
     """Add the options for running on a Dask cluster: --on SCHEDULER, and --insecure to allow plain TCP."""
     insecure = click.option(

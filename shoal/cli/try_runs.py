@@ -130,6 +130,7 @@ class TryRunner:
     output: ComposeProgressLogger
     writer: ResultWriter
     scenario_folder: Path
+    local_images: bool
     _assignments: Sequence[str] = ()
 
     def run(self) -> None:
@@ -137,7 +138,9 @@ class TryRunner:
         planner = self.planner
         self._assignments = project_env_var_assignments(planner.scenario.compose_files)
         try:
-            run_experiments_on_live_cluster(planner, self.output, ClusterStartProgress().show_ready_count)
+            run_experiments_on_live_cluster(
+                planner, self.output, ClusterStartProgress().show_ready_count, local_images=self.local_images
+            )
         except (ClusterError, Unsupported) as error:
             if isinstance(error, Unsupported) and not planner.recorder.result.rows:
                 raise
@@ -196,6 +199,8 @@ class TryRunner:
             return {}
         referenced = os.environ.keys() & {reference["name"] for reference in REFERENCE.finditer(text)}
         assignments = sorted({*self._assignments, *map(known_secrets.shell_assignment, referenced)})
-        allowance = " --allow-local" if any(map(is_local_exec_step, scenario.timeline)) else ""
-        play = suggested_command(f"play {shlex.quote(str(file))}{allowance}")
+        flags = " --allow-local" if any(map(is_local_exec_step, scenario.timeline)) else ""
+        if not self.local_images:
+            flags += " --no-local-images"
+        play = suggested_command(f"play {shlex.quote(str(file))}{flags}")
         return {"scenario": str(file), "again": " ".join([*assignments, play])}

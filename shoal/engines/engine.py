@@ -34,6 +34,7 @@ class EngineOptions:
     replay: str = ""
     cluster: str = ""
     """The name of the running cluster from which images are taken; "" to use registries."""
+    local_images: bool = True
     trace: Path | None = None
     keep: Path | None = None
     progress: Progress = field(default_factory=Progress)

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from shoal.cluster.testbed.compose import project_env_var_assignments, read_model
 from shoal.engines.engine import Engine, EngineOptions
+from shoal.guest.archives.images import ImageSources
 from shoal.guest.choice import EngineChoice
 from shoal.guest.experiment import Experiment
 from shoal.guest.shrink import GuestScenarioShrinker
@@ -52,7 +53,8 @@ class GuestKernelEngine(Engine):
         if scenario.compose:
             model = read_model(scenario.compose_files, options.progress.log, variables=variables)
             self._assignments = project_env_var_assignments(scenario.compose_files)
-        self._experiment = Experiment(scenario, options.progress, options.cluster, model, options.keep)
+        sources = ImageSources(options.cluster, options.local_images)
+        self._experiment = Experiment(scenario, options.progress, sources, model, options.keep)
         self._variables = variables
         if options.replay:
             self._experiment.use_boot_settings_of_run(
@@ -64,6 +66,8 @@ class GuestKernelEngine(Engine):
         words = [*self._assignments, super().shell_command_for(file)]
         if self.options.guest:
             words.append("--guest")
+        if not self.options.local_images:
+            words.append("--no-local-images")
         if self.options.cluster:
             words += ["--name", shlex.quote(self.options.cluster)]
         return " ".join(words)

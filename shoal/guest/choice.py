@@ -50,18 +50,25 @@ def choose_engine(scenario: Scenario, *, guest: bool = False, no_original: str =
 
 
 def load_scenario_and_choose_engine(
-    file: Path, *, guest: bool = False, traces: bool = False, has_cluster: bool = False
+    file: Path,
+    *,
+    guest: bool = False,
+    traces: bool = False,
+    has_cluster: bool = False,
+    local_images: bool = True,
 ) -> tuple[Scenario, EngineChoice]:
     """Read a scenario file, and choose between the simulator and the guest kernel for it.
 
     ``guest`` forces the guest kernel. ``traces`` says that the user has given --trace, which only the
     simulator supports. ``has_cluster`` says that a running cluster supplies the images, so that no registry
-    is needed. Raises ScenarioError, Unsupported.
+    is needed. With ``local_images``, the user's engine can do so too. Raises ScenarioError, Unsupported.
     """
     scenario, positions = read_file(file, read_model=_read_model)
     choice = choose_engine(scenario, guest=guest, no_original="only it has --trace" if traces else "")
     if choice.is_guest and not (has_cluster or _is_image_registry_available(scenario)):
-        choice = choose_engine(scenario, guest=guest, no_original="no registry may be asked")
+        offline = choose_engine(scenario, guest=guest, no_original="no registry may be asked")
+        if offline.is_guest or not (local_images and _local_engine_has_all_images(scenario)):
+            choice = offline
     if not choice.is_guest:
         return resolve_references(scenario, positions, file, simulated=True), choice
     return resolve_references(scenario, positions, file, read_model=_read_model), choice
@@ -71,6 +78,15 @@ def _read_model(paths: Sequence[Path], variables: Mapping[str, str] | None = Non
     from shoal.cluster.testbed.compose import read_model  # slow to import
 
     return read_model(paths, variables=variables)
+
+
+def _local_engine_has_all_images(scenario: Scenario) -> bool:
+    from shoal.cluster.testbed.images.local_engines import LocalEngines  # slow to import
+    from shoal.cluster.testbed.images.wanted import wanted_images
+
+    engines = LocalEngines(is_enabled=True)
+    names = {use.name for use in wanted_images(scenario, None) if use.is_required}
+    return bool(names) and all(map(engines.find, names))
 
 
 def _is_image_registry_available(scenario: Scenario) -> bool:

@@ -18,6 +18,7 @@ from msgspec import structs
 
 from shoal.cluster.testbed.compose import read_model
 from shoal.cluster.testbed.refusals import check_scenario_is_playable
+from shoal.guest.archives.images import ONLY_REGISTRIES, ImageSources
 from shoal.guest.inputs import hashes_by_input_group, inputs_changed_since_run, save_run_input_hashes
 from shoal.guest.machine import GuestExitedEarly, GuestMachine
 from shoal.guest.messages import Played, Said
@@ -46,7 +47,7 @@ from shoal.web.runs import RunRecording
 class Experiment:
     """Prepares a scenario for the guest kernel once, and then plays it with any number of seeds.
 
-    Images come from the running cluster named ``cluster``, or else from registries. The constructor builds
+    Images come from ``sources``, or else from registries. The constructor builds
     the kernel if it is not cached. Raises Unsupported, NodeError and ClusterError.
     """
 
@@ -54,7 +55,7 @@ class Experiment:
         self,
         scenario: Scenario,
         progress: Progress | None = None,
-        cluster: str = "",
+        sources: ImageSources = ONLY_REGISTRIES,
         model: Mapping[str, Any] | None = None,
         kept: Path | None = None,
         *,
@@ -71,10 +72,10 @@ class Experiment:
         downloads = has_internet()
         if scenario.compose and model is None:
             model = read_model(scenario.compose_files, progress.log)
-        self.model, self._cluster = model, cluster
+        self.model, self._sources = model, sources
         project = DeployableComposeProject.from_compose_model(model, scenario) if model else None
         self._prepared = PreparedGuestFiles(
-            scenario, project, progress, cluster=cluster, kept=kept, downloads=downloads
+            scenario, project, progress, sources=sources, kept=kept, downloads=downloads
         )
         if reason := why_no_fast_mode(self._prepared.boot.kernel):
             progress.log(f"The guest kernel runs in its safe mode, which is slower: {reason}")
@@ -273,7 +274,7 @@ class Experiment:
         """
         if machines is not None:
             model, files = json.dumps(self.model), self._prepared.files_hash
-            job = _DaskWorkerJob(scenario_to_yaml(scenario), model, self._cluster, self._boot.date, files)
+            job = _DaskWorkerJob(scenario_to_yaml(scenario), model, self._sources, self._boot.date, files)
             yield from play_seeds_on_dask(machines, partial(_play_seed_on_dask_worker, job), seeds)
             return
         pool, cancelled = ThreadPoolExecutor(count := len(assign_cpus())), threading.Event()
@@ -292,7 +293,7 @@ class _DaskWorkerJob:
 
     scenario: str
     model: str
-    cluster: str
+    sources: ImageSources
     date: int
     files_hash: str
     command: bytes = field(default_factory=lambda: os.urandom(8))
@@ -301,7 +302,7 @@ class _DaskWorkerJob:
 
 @lru_cache(maxsize=1)
 def _prepare_guest_on_dask_worker(job: _DaskWorkerJob) -> Experiment:
-    return Experiment(parse(job.scenario), cluster=job.cluster, model=json.loads(job.model), date=job.date)
+    return Experiment(parse(job.scenario), sources=job.sources, model=json.loads(job.model), date=job.date)
 
 
 def _play_seed_on_dask_worker(job: _DaskWorkerJob, seed: int) -> Result:

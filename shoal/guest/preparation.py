@@ -56,14 +56,13 @@ class PreparedGuestFiles:
         project: DeployableComposeProject | None,
         progress: Progress,
         *,
-        cluster: str,
+        sources: images.ImageSources,
         kept: Path | None,
         downloads: bool,
     ) -> None:
         """Pack the scenario's images and mounted files, and find or build the kernel.
 
-        Images come from the running cluster named ``cluster``, or else from registries. ``kept`` is the
-        output folder of the option --keep, which is not copied into the guest.
+        ``kept`` is the output folder of the option --keep, which is not copied into the guest.
         """
 
         def boot_config_without_images() -> BootConfig:
@@ -73,7 +72,7 @@ class PreparedGuestFiles:
         paths = mounted_paths(scenario, project.model if project else {})
         try:
             self._images = images.collect_scenario_images(
-                scenario, project, cluster, boot_config_without_images, progress
+                scenario, project, sources, boot_config_without_images, progress
             )
         except GuestExitedEarly as error:
             raise Unsupported(f"an image cannot be unpacked: {error}") from None

@@ -215,7 +215,7 @@ def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool
     if live and guest:
         raise ValueError("a run is either live or in the guest kernel: leave out one of the two")
     if live:
-        return play_live(load(Path(scenario), read_model=read_model), seed=seed)
+        return play_live(load(Path(scenario), read_model=read_model), seed=seed, local_images=True)
     read, choice = load_scenario_and_choose_engine(Path(scenario), guest=guest)
     if choice.is_guest:
         with closing(create_engine(Path(scenario), EngineOptions(guest=guest), choice)) as engine:

@@ -301,6 +301,7 @@ def pytest_configure(config: pytest.Config) -> None:
         os.umask(0o022)  # tests expect modes; Debian 13 and Ubuntu give users 002
         os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
         os.environ["SHOAL_NODE_INTERNET"] = "false"  # tests that want it make one of their own
+        os.environ["SHOAL_LOCAL_IMAGES"] = "false"  # tests use only engines that they have started
         os.environ["SHOAL_NODE_LAYER_STORE"] = str(cache() / "layers-of-tests")  # they prune
         os.environ[MARK] = secrets.token_hex(8)
         os.environ["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"

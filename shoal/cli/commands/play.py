@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from shoal.cli.output import print_error, python_interpreter_option
+from shoal.cli.output import local_images_option, print_error, python_interpreter_option
 from shoal.cli.parameter_types import CLUSTER
 from shoal.cli.results import ResultWriter, add_result_options
 from shoal.cli.seeds import add_seed_search_options, seed_search_from_options
@@ -26,6 +26,7 @@ from shoal.cli.seeds import add_seed_search_options, seed_search_from_options
 @add_seed_search_options
 @click.option("--allow-local", is_flag=True, help="Let the scenario run commands on this machine.")
 @python_interpreter_option
+@local_images_option
 @add_result_options
 def command(
     file: Path, name: str | None, writer: ResultWriter, python: dict[str, str], **options: Any
@@ -66,6 +67,7 @@ def command(
             cluster=name or "",
             python=python.get("python", ""),
             allows_local=options["allow_local"],
+            local_images=not options["no_local_images"],
         )
         return writer.run_and_write(runner)
     except (ScenarioError, Unsupported) as error:

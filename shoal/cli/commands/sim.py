@@ -7,7 +7,13 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from shoal.cli.output import dask_options, print_error, python_interpreter_option, seed_option
+from shoal.cli.output import (
+    dask_options,
+    local_images_option,
+    print_error,
+    python_interpreter_option,
+    seed_option,
+)
 from shoal.cli.parameter_types import CLUSTER, TIME
 from shoal.cli.results import FILE, ResultWriter, add_result_options, require_parent_folder
 from shoal.cli.seeds import (
@@ -81,6 +87,7 @@ REQUIRES = {
     "--name", type=CLUSTER, help="Take the container images from this running cluster (guest kernel only)."
 )
 @python_interpreter_option
+@local_images_option
 @dask_options
 @add_result_options
 def command(file: Path, writer: ResultWriter, **options: Any) -> int:
@@ -142,7 +149,11 @@ def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scen
     from shoal.scenario.results import guest_run
 
     scenario, choice = load_scenario_and_choose_engine(
-        file, guest=options["guest"], traces=bool(options["trace"]), has_cluster=bool(options["name"])
+        file,
+        guest=options["guest"],
+        traces=bool(options["trace"]),
+        has_cluster=bool(options["name"]),
+        local_images=not options["no_local_images"],
     )
     scenario = replace(scenario, settings={**scenario.settings, **options["python"]})
     if choice.is_guest and options["trace"]:
@@ -158,6 +169,7 @@ def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scen
         without=options["without"],
         replay=options["replay"] or "",
         cluster=options["name"] or "",
+        local_images=not options["no_local_images"],
         trace=options["trace"],
         keep=options["keep"],
         progress=Progress(print_stderr_line, StatusLine()),

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from shoal.cli.output import json_option, print_error, python_interpreter_option
+from shoal.cli.output import json_option, local_images_option, print_error, python_interpreter_option
 from shoal.cli.parameter_types import SPAN
 from shoal.cli.results import FILE, ResultWriter, junit_option
 
@@ -85,6 +85,7 @@ class _CommandWithTestArguments(click.Command):
     help="Folder for the scenarios that check each finding again.",
 )
 @python_interpreter_option
+@local_images_option
 @click.option("--report", type=FILE, help="Write the findings and the table of all experiments as HTML.")
 @junit_option
 @json_option
@@ -119,12 +120,13 @@ def command(
             raise click.BadParameter(
                 f"it would overwrite {file}: name a file for the report", param_hint=option
             )
+    local_images = not options.pop("no_local_images")
     writer = ResultWriter(report, junit, as_json=as_json)
     try:
         planner, output = create_experiment_planner(
             files, TryCommandOptions(folder=str(Path.cwd()), **options), python
         )
-        return writer.run_and_write(TryRunner(planner, output, writer, scenarios))
+        return writer.run_and_write(TryRunner(planner, output, writer, scenarios, local_images))
     except Unsupported as error:
         print_error(str(error))
         return 2

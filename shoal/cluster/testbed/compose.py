@@ -19,7 +19,6 @@ from shoal.cluster.testbed.compose_files import (
     COMPOSE_VARIABLES,
     compose_command,
     locate_project,
-    read_dockerfile,
     run_command,
     run_compose_config,
 )
@@ -29,6 +28,9 @@ from shoal.cluster.testbed.compose_refusals import describe_unsupported_keys
 from shoal.cluster.testbed.compose_removal import remove_project
 from shoal.cluster.testbed.compose_volumes import volumes_by_host
 from shoal.cluster.testbed.compose_warnings import parse_compose_warnings, parse_engine_warnings
+from shoal.cluster.testbed.images.builds import with_prebuilt_images
+from shoal.cluster.testbed.images.hosts import docker_environment_for_socket
+from shoal.cluster.testbed.images.wanted import read_dockerfiles
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.masking.known import known_secrets
 from shoal.node.model.network import GATEWAY_BRIDGE
@@ -124,6 +126,7 @@ def read_model(
     # Tests on this machine may use the secrets of a service that does not start.
     whole = compose_secrets.read_all_profiles(paths, variables or {}, warn) or model
     compose_secrets.learn_project_secrets(paths, whole, variables or {}, warn)
+    model, whole = with_prebuilt_images(model), with_prebuilt_images(whole)
     if reason := next(describe_unsupported_keys(model), None):
         raise InvalidComposeProject(f"{named}: {reason}")
     return model if whole == model else {**model, ALL_PROFILES: whole}
@@ -146,22 +149,9 @@ def project_env_var_assignments(file: Path | Sequence[Path]) -> list[str]:
     return [known_secrets.shell_assignment(name) for name in sorted(os.environ.keys() & names)]
 
 
-def _read_dockerfiles(project: DeployableComposeProject) -> dict[str, str]:
-    return {
-        name: read_dockerfile(service["build"])
-        for name, service in project.services_in_dependency_order.items()
-        if "build" in service
-    }
-
-
 def _compose_command_reading_stdin() -> tuple[str, ...]:
     """Return the Compose command that reads its project from stdin, which keeps passwords out of files."""
     return *compose_command(), "--project-name", NAME, "--file", "-", "--progress", "plain"
-
-
-def _docker_environment_for_socket(socket: Path) -> dict[str, str]:
-    own = {key: value for key, value in os.environ.items() if key != "DOCKER_CONTEXT"}
-    return {**own, "DOCKER_HOST": f"unix://{socket}", "DOCKER_BUILDKIT": "0"}
 
 
 def _log_output_tail(output: str, log: Log) -> None:
@@ -171,7 +161,7 @@ def _log_output_tail(output: str, log: Log) -> None:
 
 def build_images(project: DeployableComposeProject, socket: Path, log: Log) -> None:
     """Build all images of a Compose project on the one host at ``socket``. Raises Unsupported."""
-    dockerfiles, file = _read_dockerfiles(project), json.dumps(project.compose_file_for_hosts())
+    dockerfiles, file = read_dockerfiles(project), json.dumps(project.compose_file_for_hosts())
     services = (
         service for node in project.nodes for service in project.services_to_build_on_host(node, dockerfiles)
     )
@@ -182,22 +172,11 @@ def build_images(project: DeployableComposeProject, socket: Path, log: Log) -> N
             "build",
             name,
             input=file,
-            env=_docker_environment_for_socket(socket),
+            env=docker_environment_for_socket(socket),
         )
         if done.returncode:
             _log_output_tail(output := without_terminal_codes(done.stdout + done.stderr), log)
             raise Unsupported(f"docker compose build {name} has failed: {last_line(output)}")
-
-
-def pull_image(name: str, socket: Path) -> str:
-    """Pull an image with the docker command, so that the user's registry logins apply; return its output.
-
-    Raises Unsupported.
-    """
-    done = run_command("docker", "pull", "--", name, env=_docker_environment_for_socket(socket))
-    if done.returncode:
-        raise Unsupported(last_line(done.stderr).removeprefix("Error response from daemon: "))
-    return done.stdout
 
 
 class ComposeProjectRunner:
@@ -237,7 +216,7 @@ class ComposeProjectRunner:
         project = self.project
         for warning in project.compatibility_warnings():
             self._warn(warning)
-        dockerfiles = _read_dockerfiles(project)
+        dockerfiles = read_dockerfiles(project)
         try:
             self._volumes = await volumes_by_host(project, self._testbed, self._warn)
             for node in self._volumes:
@@ -319,7 +298,7 @@ class ComposeProjectRunner:
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
-            env=_docker_environment_for_socket(self._testbed.configs[node].socket_path),
+            env=docker_environment_for_socket(self._testbed.configs[node].socket_path),
         )
         try:
             output, _ = await process.communicate(self._compose_file_for(node, services).encode())

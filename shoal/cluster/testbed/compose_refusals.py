@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+from shoal.cluster.testbed.images.builds import NEED_BUILDKIT
 from shoal.machine.cache import cache_folder
 from shoal.node.containers import log_drivers
 from shoal.node.containers.host_paths import is_emulated_host_path
@@ -21,8 +22,6 @@ from shoal.scenario.compose.names import Model, run_name
 from shoal.scenario.compose.volumes import named_volumes
 
 RUNTIMES = (*ENGINE_RUNTIMES, "crun", "simulated")
-NEED_BUILDKIT = ("secrets", "additional_contexts", "ssh", "privileged")
-"""The keys under `build` that Compose refuses for the classic builder."""
 
 
 def describe_unsupported_keys(model: Model) -> Iterator[str]:
@@ -43,7 +42,7 @@ def _describe_build_problems(build: Mapping[str, Any]) -> Iterator[str]:
     if dockerfile.is_absolute() and not exists and "dockerfile_inline" not in build:
         yield f"is built from {dockerfile}, which does not exist"
     for key in filter(build.get, NEED_BUILDKIT):
-        yield f"has build.{key}, which needs BuildKit: build the image elsewhere, and name it in `image`"
+        yield f"has build.{key}, which needs BuildKit: add `image`, and run docker compose build"
 
 
 def _describe_host_problems(service: deploy.Service) -> Iterator[str]:

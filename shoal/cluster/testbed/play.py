@@ -10,6 +10,8 @@ from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
 from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner, Log, read_model
+from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
+from shoal.cluster.testbed.images.wanted import wanted_images
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.refusals import (
     check_cluster_fits_scenario,
@@ -43,10 +45,12 @@ def play(
     beside: Beside = lambda _name, _testbed: nullcontext(),
     on_interrupt: Callable[[Result], None] | None = None,
     allow_local: bool = False,
+    local_images: bool = False,
 ) -> Result:
     """Play a scenario on the live cluster ``name``, or on a temporary cluster if no name is given.
 
     All changes to the cluster are undone afterwards. ``seed`` determines the scenario's random faults.
+    With ``local_images``, hosts get images from the user's Docker or Podman engine.
 
     The callback ``progress`` reports on the cluster's startup, and ``log`` on a Compose project's startup;
     without ``log``, Compose's warnings become Python warnings. On Ctrl-C, ``on_interrupt`` receives the
@@ -61,10 +65,9 @@ def play(
     if not allow_local:
         refuse_local_commands(scenario)
     if scenario.finding is not None:
-        return play_finding(scenario, scenario.finding, emit, progress, log)
-    scenario = generate_scenario_for_seed(
-        scenario, seed
-    )  # after the check, so that a refusal does not depend on the seed
+        return play_finding(scenario, scenario.finding, emit, progress, log, local_images=local_images)
+    # After the checks, so that a refusal does not depend on the seed.
+    scenario = generate_scenario_for_seed(scenario, seed)
 
     def build_timeline(whole: Scenario, testbed: LiveTestbed) -> TimelinePlayer:
         made = TimelinePlayer(whole, testbed, seed, emit=emit)
@@ -90,13 +93,25 @@ def play(
 
     try:
         with nullcontext(name) if name else temporary_cluster(scenario, progress, model) as cluster:
-            return run_until_interrupt(
+            images = _supply_images(scenario, model, cluster, log, local_images=local_images)
+            result = run_until_interrupt(
                 _open_testbed_and_play(scenario, cluster, beside, play_there, is_new=not name)
             )
+            return images.excuse_missing_images(replace(result, notes=(*images.notes, *result.notes)))
     except KeyboardInterrupt:
         if finished is not None and on_interrupt is not None:  # the signal came after the timeline
             on_interrupt(finished)
         raise
+
+
+def _supply_images(
+    scenario: Scenario, model: Mapping[str, Any] | None, cluster: str, log: Log | None, *, local_images: bool
+) -> ImageSupplier:
+    project = DeployableComposeProject.from_compose_model(model, scenario) if model else None
+    wanted, hosts = wanted_images(scenario, project), hosts_of_cluster(cluster)
+    images = ImageSupplier(wanted, hosts, log or (lambda _: None), local_images=local_images)
+    images.prepare()
+    return images
 
 
 async def _open_testbed_and_play(

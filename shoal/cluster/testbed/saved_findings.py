@@ -46,7 +46,13 @@ class _Story:
 
 
 def play_finding(
-    scenario: Scenario, finding: SavedFinding, emit: Emit, progress: lifecycle.Progress, log: Log | None
+    scenario: Scenario,
+    finding: SavedFinding,
+    emit: Emit,
+    progress: lifecycle.Progress,
+    log: Log | None,
+    *,
+    local_images: bool,
 ) -> Result:
     """Repeat the experiments of a finding on a temporary cluster. Raises Unsupported and ClusterError."""
     output, story = ComposeProgressLogger(log), _Story(emit)
@@ -60,9 +66,9 @@ def play_finding(
     planner = FaultExperimentRunner(base, project, options, story)
     if options.command and not options.tester:
         require_published_ports_free(project, output.warn_once)
-    run_experiments_on_live_cluster(planner, output, progress)
+    image_notes = run_experiments_on_live_cluster(planner, output, progress, local_images=local_images)
     tried = planner.recorder.result
-    notes = tuple(f"{tried.output}\n{tried.logs}".strip().splitlines())
+    notes = (*image_notes, *f"{tried.output}\n{tried.logs}".strip().splitlines())
     result = Result(
         title=scenario.title,
         world="live",

@@ -13,6 +13,8 @@ from msgspec.structs import replace
 from shoal.cluster import lifecycle
 from shoal.cluster.testbed.call_follower import CallFollower
 from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner
+from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
+from shoal.cluster.testbed.images.wanted import wanted_images
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.temporary import temporary_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
@@ -34,17 +36,26 @@ IDLE_PAUSE_S = 15
 
 
 def run_experiments_on_live_cluster(
-    planner: FaultExperimentRunner, output: ComposeProgressLogger, progress: lifecycle.Progress
-) -> None:
+    planner: FaultExperimentRunner,
+    output: ComposeProgressLogger,
+    progress: lifecycle.Progress,
+    *,
+    local_images: bool,
+) -> list[str]:
     """Run the fault experiments of `shoal try` on a temporary live cluster.
 
-    Raises Unsupported, ClusterError and KeyboardInterrupt.
+    Return the notes on where the images come from. Raises Unsupported, ClusterError and KeyboardInterrupt.
     """
     settings = {"idle_pause_s": str(IDLE_PAUSE_S)} | planner.scenario.settings
     with temporary_cluster(
         replace(planner.scenario, settings=settings), progress, planner.project.model
     ) as cluster:
+        wanted = wanted_images(planner.scenario, planner.project)
+        images = ImageSupplier(wanted, hosts_of_cluster(cluster), output.log, local_images=local_images)
+        images.prepare()
+        planner.recorder.add_notes(*images.notes)
         run_until_interrupt(planner.run(partial(_deploy_project_for_experiments, cluster, planner, output)))
+    return images.notes
 
 
 def require_published_ports_free(project: DeployableComposeProject, warn: Callable[[str], None]) -> None:

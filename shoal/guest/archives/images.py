@@ -8,9 +8,7 @@ from __future__ import annotations
 
 import json
 import mmap
-import os
 import re
-import shutil
 import tarfile
 import tempfile
 from collections.abc import Callable, Iterator
@@ -26,17 +24,18 @@ from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.cluster.record import require_running_cluster
-from shoal.cluster.testbed.compose import build_images, pull_image
+from shoal.cluster.testbed.compose import build_images
+from shoal.cluster.testbed.images.copies import layer_stores_folder
+from shoal.cluster.testbed.images.hosts import HostImages
+from shoal.cluster.testbed.images.supply import ImageSupplier
+from shoal.cluster.testbed.images.wanted import WantedImage, is_built_in_image, wanted_images
 from shoal.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive, proc_fd_path_of
 from shoal.guest.inputs import RunInputHash, sha256_of_values
 from shoal.guest.kernel.build import CACHE
 from shoal.guest.machine import BootConfig, GuestMachine
 from shoal.guest.messages import LAYERS, SAVED, Data, Image, Unpack
 from shoal.guest.progress import Progress
-from shoal.node.config import ENVIRONMENT_PREFIX
 from shoal.node.edge.builtin_images.layers import build_folder_once
-from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
-from shoal.node.images.images import built_in_substitute_for
 from shoal.node.model.image import parse_image_document
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
@@ -48,10 +47,22 @@ from shoal.scenario.schema.swarm_steps import UpdateServiceStep
 from shoal.scenario.validation.needs import needed_images
 from shoal.scenario.worlds.testbed import Unsupported
 
-TRANSFER_S = 3600.0
 DOCUMENT = "config.json"
 IN_GROUP_0 = re.compile(r"[1-9]\d*|(?!0:|root:).+:(0|root)")
 """Matches a non-root user in group 0. A bare UID is in that group, unless /etc/passwd lists the UID."""
+
+
+@dataclass(frozen=True, slots=True)
+class ImageSources:
+    """Where the images of a guest come from, besides registries."""
+
+    cluster: str = ""
+    """A running cluster on which to pull and build. If it is empty, a temporary cluster is used."""
+    local_images: bool = False
+    """Whether to take images from the user's Docker or Podman engine."""
+
+
+ONLY_REGISTRIES = ImageSources()
 
 
 @dataclass(slots=True)
@@ -104,14 +115,13 @@ def _file_contains(path: Path, wanted: bytes) -> bool:
 def collect_scenario_images(
     scenario: Scenario,
     project: DeployableComposeProject | None,
-    cluster: str,
+    sources: ImageSources,
     boot: Callable[[], BootConfig],
     progress: Progress,
 ) -> ScenarioImageArchives:
     """Pull or build a scenario's images, and pack their layers for the guest.
 
-    ``cluster`` names a running cluster on which to pull and build. If it is empty, a temporary cluster is
-    used. Raises Unsupported, NodeError.
+    Raises Unsupported, NodeError.
 
     The layers are unpacked in a temporary guest, whose boot parameters come from calling ``boot``. That call
     may have to build the kernel, so it is put off until all images have been found.
@@ -125,25 +135,32 @@ def collect_scenario_images(
     images.needs_group_0 = any(
         IN_GROUP_0.fullmatch(service.get("user", "")) or service.get("group_add") for service in services
     )
-    if not (cluster or has_builds) and all(map(_is_built_in_image, needed | later)):
+    wanted = wanted_images(scenario, project)
+    if not (sources.cluster or has_builds or wanted) and all(map(is_built_in_image, needed | later)):
         images.built_in |= {
             image.name for name in needed | later if (image := catalogue.find_built_in_image(name))
         }
         return images
-    with _cluster_docker_socket(scenario, cluster) as socket:
+    with _cluster_docker_socket(scenario, sources.cluster) as socket:
+        host = HostImages(socket)
+        supplier = ImageSupplier(wanted, {"node-1": host}, progress.log, local_images=sources.local_images)
+        supplier.prepare()
+        for note in supplier.notes:
+            progress.log(f"note: {note}")
         if project:
             build_images(project, socket, progress.log)
-        engine = EngineClient(socket, TRANSFER_S)
+        engine = host.engine
         identities = {}
         for name in sorted(needed | later):
             try:
-                identities[name] = _find_or_pull_image(engine, socket, name, progress)
+                supplier.require(WantedImage(name))
+                identities[name] = engine.request_json("GET", f"/images/{quote(name)}/json")["Id"]
             except (EngineApiError, Unsupported) as error:
                 if name in needed:
-                    raise Unsupported(f"the image {name} is not available: {error}") from None
+                    raise Unsupported(str(error)) from None
                 progress.log(f"The guest will lack the image {name}: {error}")  # a step may expect that
         built = {identities[service["image"]] for service in services if "build" in service}
-        pulled = _pulled_layers(engine) if built else set()
+        pulled = _pulled_layers(engine) | supplier.taken_layers if built else set()
         renamed = folder_independent_image_names(project) if project else {}
         for name, other in renamed.items():
             identities[other] = identities[name] if name in later else identities.pop(name)
@@ -154,14 +171,6 @@ def collect_scenario_images(
                 unpacker = _ImageUnpacker(engine, identity, boot, progress)
                 _pack_and_add_image(images, name, unpacker, pulled, is_built=identity in built)
     return images
-
-
-def _is_built_in_image(name: str) -> bool:
-    """Return whether an image name resolves to a built-in image, so that no registry is needed."""
-    reference = parse_image_reference(name)
-    return built_in_substitute_for(reference) is not None and (
-        reference.digest_or_tag == "latest" or catalogue.can_only_name_built_in_image(reference)
-    )
 
 
 @contextmanager
@@ -176,35 +185,6 @@ def _cluster_docker_socket(scenario: Scenario, cluster: str) -> Iterator[Path]:
         yield started.nodes[0].config.socket_path
     finally:
         lifecycle.stop(name)
-
-
-def _find_or_pull_image(engine: EngineClient, socket: Path, name: str, progress: Progress) -> str:
-    """Return an image's id, pulling the image first if the Docker engine does not have it.
-
-    Raises EngineApiError, Unsupported.
-    """
-    path = f"/images/{quote(name)}/json"
-    if engine.request("GET", path)[0] == 200:
-        return str(engine.request_json("GET", path)["Id"])
-    progress.log(f"Pulling {name}")
-    progress_lines = (
-        pull_image(name, socket).splitlines() if shutil.which("docker") else _pull_anonymously(engine, name)
-    )
-    identity = str(engine.request_json("GET", path)["Id"])
-    if (
-        identity in catalogue.built_in_image_records()
-    ):  # the registry has failed, and a stand-in is not the user's system
-        raise Unsupported(next(line for line in progress_lines if "is not pulled" in line))
-    return identity
-
-
-def _pull_anonymously(engine: EngineClient, name: str) -> list[str]:
-    """Pull an image, and return the lines of progress. Raises EngineApiError, Unsupported."""
-    response = engine.request_bytes("POST", "/images/create", fromImage=str(parse_image_reference(name)))
-    messages = [json.loads(line) for line in response.splitlines()]
-    if errors := [message["error"] for message in messages if "error" in message]:
-        raise Unsupported(errors[0])
-    return [message.get("status", "") for message in messages]
 
 
 def _pulled_layers(engine: EngineClient) -> set[str]:
@@ -241,11 +221,9 @@ def _pack_and_add_image(
     """Pack each layer of an image into a cached archive, and add the image to ``images``.
 
     For a locally built image (``is_built``), timestamps are reset so that each build gives the same archives.
-    The layers in ``pulled`` come from a registry, and keep their timestamps.
+    The layers in ``pulled`` come from a registry or the user's engine, and keep their timestamps.
     """
-    store = (
-        Path(os.environ.get(f"{ENVIRONMENT_PREFIX}LAYER_STORE") or IMAGES_CACHE.with_name("layers")) / "guest"
-    )
+    store = layer_stores_folder() / "guest"
     layers = []
     with unpacker.opened:
         folder = build_folder_once(

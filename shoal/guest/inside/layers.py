@@ -7,22 +7,17 @@ UIDs could not do that.
 from __future__ import annotations
 
 import hashlib
-import io
-import json
 import os
 import stat
-import tarfile
 import time
-from collections.abc import Iterable
 from pathlib import Path
-from typing import IO
 
 import msgspec
 from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
-from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.testbed.images.hosts import HostImages, ImageTransferFailed
 from shoal.guest.archives.cpio import PIECE_BYTES, TIME, CpioWriter, walk_sorted
 from shoal.guest.inside.device import GuestToHostConnection
 from shoal.guest.messages import (
@@ -32,22 +27,16 @@ from shoal.guest.messages import (
     SAVED,
     UNPACKING_DATE,
     Data,
-    Image,
     Request,
     Unpack,
     Unplayable,
 )
 from shoal.node.edge.images.store import LayerStore, encode_store_file
 from shoal.node.edge.keeper.user_ids import FIRST_ID
-from shoal.node.model.image import parse_image_document
 
 STORE = LayerStore(Path(HOME, f".cache/shoal/layers/ids-{FIRST_ID}"), Path(HOME))
 Attributes = list[tuple[bytes, str, bytes]]
 """The path, name and value of each extended attribute."""
-
-
-class ImageLoadFailed(Exception):
-    """A node has refused an image archive. The message is the node's error."""
 
 
 def send_image_layers_to_host(device: GuestToHostConnection, request: Request) -> None:
@@ -59,8 +48,8 @@ def send_image_layers_to_host(device: GuestToHostConnection, request: Request) -
     cluster = lifecycle.start(ClusterOptions(nodes=1, temporary=True, broker=""), lambda _: None)
     with open(SAVED, "rb") as saved:
         try:
-            _load_image_archive(EngineClient(cluster.nodes[0].config.socket_path), saved)
-        except ImageLoadFailed as error:
+            HostImages(cluster.nodes[0].config.socket_path).load(saved)
+        except ImageTransferFailed as error:
             device.send(Unplayable(str(error)))
     while isinstance(request, Unpack):
         folder = STORE.folder_for_digest("layer", request.layer)
@@ -135,34 +124,3 @@ def install_image_layers() -> None:
         for path, name, value in msgspec.msgpack.decode((folder / ATTRIBUTES).read_bytes(), type=Attributes):
             os.setxattr(folder / os.fsdecode(path), name, value, follow_symlinks=False)
         folder.rename(STORE.root / folder.name)
-
-
-def add_images(socket: Path, images: Iterable[Image]) -> None:
-    """Register images with the node at ``socket``. Raises ImageLoadFailed.
-
-    Only configurations and tags are sent, so the layers must already be in the node's layer directory.
-    """
-    files = {str(number): image.document for number, image in enumerate(images)}
-    entries = [
-        {
-            "Config": name,
-            "RepoTags": image.tags,
-            "Layers": parse_image_document(image.document).rootfs.diff_ids,
-        }
-        for name, image in zip(files, images, strict=True)
-    ]
-    with tarfile.open(fileobj=(saved := io.BytesIO()), mode="w") as archive:
-        for name, data in {**files, "manifest.json": json.dumps(entries).encode()}.items():
-            (member := tarfile.TarInfo(name)).size = len(data)
-            archive.addfile(member, io.BytesIO(data))
-    saved.seek(0)
-    _load_image_archive(EngineClient(socket), saved)
-
-
-def _load_image_archive(engine: EngineClient, saved: IO[bytes]) -> None:
-    """Send an image archive to a node, as `docker load` does. Raises ImageLoadFailed."""
-    answer = io.BytesIO()
-    engine.stream_request("POST", "/images/load?quiet=1", answer, saved)
-    for message in map(json.loads, answer.getvalue().splitlines()):
-        if error := message.get("error"):
-            raise ImageLoadFailed(error)

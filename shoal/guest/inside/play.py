@@ -15,10 +15,11 @@ from msgspec.structs import replace
 
 from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner
+from shoal.cluster.testbed.images.hosts import HostImages, ImageTransferFailed
 from shoal.cluster.testbed.temporary import temporary_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.guest.inside.device import GuestToHostConnection
-from shoal.guest.inside.layers import ImageLoadFailed, add_images, install_image_layers
+from shoal.guest.inside.layers import install_image_layers
 from shoal.guest.inside.testbed import GuestTestbed
 from shoal.guest.messages import (
     Command,
@@ -114,7 +115,7 @@ def play(device: GuestToHostConnection, asked: Deploy) -> None:
         install_image_layers()
         with temporary_cluster(scenario, lambda _: None, asked.model, asked.etcd_members) as name:
             asyncio.run(_deploy_and_play(device, asked, scenario, name))
-    except (Unsupported, ImageLoadFailed, ClusterError, ConfigError, NodeError) as error:
+    except (Unsupported, ImageTransferFailed, ClusterError, ConfigError, NodeError) as error:
         device.send(Unplayable(str(error)))
 
 
@@ -129,9 +130,9 @@ async def _deploy_and_play(
         stop.start_waiting_for_debug_stop()
         device.send(Said(at, what))
 
-    if asked.images:
+    for image in asked.images:
         for config in testbed.configs.values():
-            add_images(config.socket_path, asked.images)
+            HostImages(config.socket_path).register(image.document, image.tags)
     async with testbed:
         prompt = asyncio.create_task(stop.serve_prompt(_nodes_by_container(deployed, project)))
         async with record_live_cluster(recording, deployed, name, testbed, captures=asked.observes_packets):
