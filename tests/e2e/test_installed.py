@@ -44,6 +44,7 @@ class Installed:
             env={
                 "PATH": f"{self._programs}:/usr/bin:/bin",
                 "SHOAL_HOME": str(self._home),
+                "SHOAL_LOCAL_IMAGES": "false",
                 "HOME": str(self._home),
             },
             capture_output=True,
