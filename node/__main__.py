@@ -36,12 +36,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except ConfigError as error:
         print(error, file=sys.stderr)  # noqa: T201
         return USAGE
-    from .edge.process import run  # slow to import: report invalid settings first
+    from shoal.cluster.hosts.standalone import run_host  # slow to import: report invalid settings first
 
     def ready() -> None:
         print(f"{config.name} answers at unix://{config.socket_path}", flush=True)  # noqa: T201
 
-    return run(config, ready=ready)
+    return run_host(config, ready)
 
 
 def _build_parser(meanings: Mapping[str, str]) -> argparse.ArgumentParser:

@@ -39,6 +39,8 @@ CONTROL_PORT = 2377
 """The TCP port for calls between nodes. Docker's swarm uses the same port."""
 JOIN_PORT = 2378
 """The TCP port at which new nodes get the certificate that the control port requires."""
+OPERATOR_PORT = 2382
+"""The first TCP port after those of the swarm and of etcd."""
 AUTHORITIES, CERTIFICATE, KEY = "ca.pem", "cert.pem", "key.pem"
 """The files in a directory of certificates."""
 AUTHORITY_KEY = "ca-key.pem"
@@ -118,6 +120,8 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """Calls between nodes (TCP)."""
     join_port: int = JOIN_PORT
     """The port at which new nodes join, if this node has a certificate authority (TCP)."""
+    operator_port: int = OPERATOR_PORT
+    """The TCP port at which client certificates reach the host's Engine API, power and logs; 0: none."""
     store: Annotated[tuple[str, ...], MachineEffect.OPENS_ACCESS] = ()
     """host:port of the members of etcd; empty: the node belongs to no swarm."""
     store_starter: Annotated[Path | None, MachineEffect.STARTS_PROGRAM] = None
@@ -213,6 +217,27 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     def listens_at(self) -> str:
         """The address that the node's ports listen on."""
         return self.listen_address or self.underlay_address
+
+    @property
+    def operator_address(self) -> str:
+        """The host:port of the operator port; "" if the node has none, as one without certificates."""
+        return (
+            f"{self.underlay_address}:{self.operator_port}"
+            if self.certificates and self.operator_port
+            else ""
+        )
+
+    @property
+    def open_engine_address(self) -> str:
+        """The host:port at which other machines reach the Engine API without a certificate, or ""."""
+        host, _, port = self.engine_address.rpartition(":")
+        is_open = self.certificates is None and host in ("0.0.0.0", self.underlay_address)  # noqa: S104 - compared
+        return f"{self.underlay_address}:{port}" if is_open else ""
+
+    @property
+    def remote_socket_path(self) -> Path:
+        """The unix socket to which the operator port relays requests for the Engine API."""
+        return self.socket_path.with_suffix(".far")
 
     @property
     def plugin_directories(self) -> tuple[Path, ...]:

@@ -153,6 +153,7 @@ EXPECTED: Mapping[str, SettingConstraint] = {
     "cable_port": _PORT,
     "control_port": _PORT,
     "join_port": _PORT,
+    "operator_port": _range_constraint(0, 65535, ""),
     "metrics_port": _range_constraint(0, 65535, ""),
     "broker": _host_and_port_constraint("127.0.0.1:1883", or_socket=True),
     "cluster": SettingConstraint(

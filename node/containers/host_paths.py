@@ -38,3 +38,11 @@ def mount_source_on_emulated_host(mount: MountPoint, config: NodeConfig) -> str:
     cluster = config.directory.absolute().parent
     sibling = cluster / posixpath.basename(posixpath.dirname(path)) / "docker.sock"
     return SOCKET if path in (str(config.socket_path.absolute()), str(sibling)) else ""
+
+
+def describe_missing_mount(node: str, path: str) -> str:
+    """Say that the machine of a node lacks the source of a mount, and what to do."""
+    return (
+        f"{path} cannot be mounted: {node} runs on another machine or in another container, which lacks it. "
+        "Put it there at the same path, or into an image"
+    )

@@ -61,8 +61,7 @@ def requested_mounts(spec: ContainerSpec, find: Callable[[str], ContainerRecord]
         _check_mount(fields)
     own: dict[str, MountRequest] = {}
     tmpfs = [_parse_tmpfs(path, options) for path, options in (host.get("Tmpfs") or {}).items()]
-    binds = (parse_bind(text, host.get("VolumeDriver") or "") for text in host.get("Binds") or ())
-    for request in (*tmpfs, *binds, *map(_parse_mount, mounts)):
+    for request in (*tmpfs, *parse_binds_and_mounts(host)):
         destination = request.mount.destination
         if destination in own:
             raise InvalidParameter(f"Duplicate mount point: {destination}")
@@ -77,6 +76,13 @@ def requested_mounts(spec: ContainerSpec, find: Callable[[str], ContainerRecord]
     if len(found) > MOUNTS_MAX:
         raise InvalidParameter(f"a container can have at most {MOUNTS_MAX} mounts, not {len(found)}")
     return [found[destination] for destination in sorted(found)]
+
+
+def parse_binds_and_mounts(host_config: Mapping[str, Any]) -> list[MountRequest]:
+    """Parse the options -v and --mount of a container. Raises NodeError."""
+    driver = host_config.get("VolumeDriver") or ""
+    binds = [parse_bind(text, driver) for text in host_config.get("Binds") or ()]
+    return [*binds, *map(_parse_mount, host_config.get("Mounts") or ())]
 
 
 def _clean_path(path: str) -> str:

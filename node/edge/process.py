@@ -47,6 +47,7 @@ from .held_leases import open_store
 from .http.engine_server import Application, HttpServer
 from .http.join_client import ensure_joined
 from .http.plugin_client import HttpPluginClient
+from .http.remote_mounts import MissingMountGuard
 from .images.content import DiskImageStorage
 from .oci.host_files import EmulatedHostFileProvider
 from .oci.runtime import CrunRuntime
@@ -244,6 +245,10 @@ async def _start_http_servers(
     engine = HttpServer(api, config.socket_path, config.engine_address, config.certificates)
     parts.push_async_callback(engine.stop)
     await engine.start()
+    if config.operator_address:
+        for_operators = HttpServer(MissingMountGuard(config, agent.app), config.remote_socket_path)
+        parts.push_async_callback(for_operators.stop)
+        await for_operators.start()
 
 
 def _make_port_publisher(config: NodeConfig, telemetry: TelemetryExporter) -> MachinePortPublisher:

@@ -28,6 +28,10 @@ class NodeRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     availability: str = "active"
     labels: dict[str, str] = {}
     resources: HostResources = HostResources()
+    operator_address: str = ""
+    """The host:port at which the `shoal` command reaches the host, also to restart it."""
+    open_engine_address: str = ""
+    """The host:port of its Engine API, if the node has no certificates."""
 
 
 class FormerNode(msgspec.Struct, frozen=True, kw_only=True):

@@ -79,6 +79,7 @@ class Membership:
             data_port=config.data_port,
             cable_port=config.cable_port,
         )
+        self._config = config
         self.resources = HostResources.from_config(config, architecture)
         self.public_key = b""
         """The key with which other nodes seal secrets for this node."""
@@ -175,7 +176,13 @@ class Membership:
         if recorded is not None and recorded.id == record.id:
             # A node may come back at another address, as a container does.
             record = msgspec.structs.replace(recorded, lan_address=record.lan_address, port=record.port)
-        record = msgspec.structs.replace(record, public_key=self.public_key, resources=self.resources)
+        record = msgspec.structs.replace(
+            record,
+            public_key=self.public_key,
+            resources=self.resources,
+            operator_address=self._config.operator_address,
+            open_engine_address=self._config.open_engine_address,
+        )
         lease = await self._cache.store.grant(lease_s)
         key = keys.NODES + self.me.name
         operations: list[Put] = [Put(keys.MEMBERS + self.me.name, encode(self.me), lease)]

@@ -227,7 +227,7 @@ def inject_and_print_fault(
 
 
 def running_nodes(cluster: Cluster) -> list[NodeEntry]:
-    """Return the nodes that are alive and not frozen, and print a warning for each frozen node.
+    """Return the nodes that are alive and not frozen, and print a warning for each frozen or silent node.
 
     Raises ClusterError if no node is running.
     """
@@ -236,6 +236,9 @@ def running_nodes(cluster: Cluster) -> list[NodeEntry]:
     for entry in frozen:
         awake = suggested_command(f"resume {entry.config.name}", cluster.name)
         click.echo(f'{entry.config.name} is frozen and does not answer: "{awake}" resumes it.', err=True)
+    for entry in cluster.nodes:
+        if entry.state == "silent":
+            click.echo(f"{entry.why_not_running()}.", err=True)
     able = [entry for entry in living if entry not in frozen]
     if not able:
         again = suggested_command("restart node-1", cluster.name)
@@ -252,8 +255,7 @@ def _plan_injections(
         cluster.node_by_name(node)
     for node in step.on:
         if node not in able:
-            again = suggested_command(f"restart {node}", cluster.name)
-            raise ClusterError(f'{node} is not running: "{again}" starts it')
+            raise ClusterError(cluster.node_by_name(node).why_not_running())
     try:
         node_injections = list(
             fault_injection_requests(step, able, _possible_hosts_by_container(cluster, entries, step))
@@ -274,7 +276,7 @@ def _possible_hosts_by_container(
 ) -> dict[str, list[str]]:
     """Map each container that a fault targets to the nodes on which it may run.
 
-    A node whose containers cannot be listed, such as a remote one, is always included. A swarm task maps to
+    A node whose containers cannot be listed is always included. A swarm task maps to
     all nodes, because it can be rescheduled. Raises ClusterError if a container is not found.
     """
     homes: dict[str, list[str]] = {name: [] for name in (*step.containers, *step.to)}
@@ -326,7 +328,7 @@ def _wrong_vxlan_port_warnings(entries: list[NodeEntry], step: FaultStep) -> Ite
     if not aims_at_vxlan or step.containers or step.to:
         return
     ports = set()
-    for entry in (entry for entry in entries if entry.state != "elsewhere"):
+    for entry in entries:
         with contextlib.suppress(EngineApiError, KeyError):  # only a manager knows it
             ports.add(
                 EngineClient(entry.config.socket_path).request_json("GET", "/info")["Swarm"]["Cluster"][
@@ -379,8 +381,6 @@ def _reject_store_fault_without_store(
 
 
 def _check_target_networks(entry: NodeEntry, networks: Sequence[str], planes: Sequence[Plane]) -> None:
-    if entry.state == "elsewhere":
-        return  # the Engine API is only open on the machine of the node
     engine = EngineClient(entry.config.socket_path)
     for network in networks:
         if network == LAN or network.isdecimal():
@@ -392,6 +392,9 @@ def _check_target_networks(entry: NodeEntry, networks: Sequence[str], planes: Se
             except EngineApiError:  # a worker shows an unused overlay only by scope
                 shown = engine.request_json("GET", path, scope="swarm")
         except EngineApiError as error:
+            if entry.no_access and not error.status:
+                click.echo(f'Shoal cannot check that the network "{network}" exists: {error}.', err=True)
+                continue
             raise ClusterError(f"{entry.config.name}: {error}") from None
         if shown["Name"] != network:  # Docker finds networks by id, too; faults do not
             raise ClusterError(f"a fault finds a network by its name: write --network {shown['Name']}")

@@ -6,7 +6,6 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
-from shoal.advice.suggestions import suggested_command
 from shoal.cluster.connections import connect_node, describe_failed_call
 from shoal.cluster.record import ClusterError, NodeEntry
 from shoal.node.edge.grpc.client import NodeClient
@@ -18,15 +17,8 @@ Answer = TypeVar("Answer")
 
 def check_node_running(entry: NodeEntry) -> None:
     """Raise ClusterError if a node is dead or frozen, and suggest what to do."""
-    name, cluster = entry.config.name, entry.config.cluster
-    if not entry.is_alive:
-        raise ClusterError(
-            f'{name} is not running: start it with "{suggested_command(f"restart {name}", cluster)}"'
-        )
-    if entry.is_paused:
-        raise ClusterError(
-            f'{name} is frozen: resume it with "{suggested_command(f"resume {name}", cluster)}"'
-        )
+    if reason := entry.why_not_running():
+        raise ClusterError(reason)
 
 
 def call_node(entry: NodeEntry, question: Callable[[NodeClient], Awaitable[Answer]]) -> Answer:

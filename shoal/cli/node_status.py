@@ -26,7 +26,7 @@ def node_statuses(entries: Sequence[NodeEntry]) -> dict[str, dict[str, Any]]:
     """
     statuses = asyncio.run(_query_statuses(entries))
     answers = {name: status for name, status in statuses.items() if status is not None}
-    here = {entry.config.name for entry in entries if entry.state != "elsewhere"}
+    here = {entry.config.name for entry in entries if not entry.is_remote}
     return {
         name: _status_json(name, status, answers)
         | {"open": _reachable_ports(status, is_here=name in here) if status else []}
@@ -36,6 +36,8 @@ def node_statuses(entries: Sequence[NodeEntry]) -> dict[str, dict[str, Any]]:
 
 async def _query_statuses(entries: Sequence[NodeEntry]) -> dict[str, NodeStatus | None]:
     async def query_node(entry: NodeEntry) -> NodeStatus | None:
+        if entry.state == "silent":  # another node may have its address now
+            return None
         try:
             async with connect_node(entry.config, TIMEOUT_S) as client:
                 return await client.fetch_status()

@@ -27,7 +27,6 @@ from shoal.cluster.capture.walk import (
 )
 from shoal.cluster.connections import connect_node
 from shoal.cluster.engine_client import EngineApiError, EngineClient
-from shoal.cluster.processes import is_process_alive
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.kinds import Plane
@@ -236,7 +235,7 @@ async def _send_probe_and_capture_path(cluster: Cluster, node: str, probe: Trace
         clients: dict[str, NodeClient] = {}
         readers = []
         for entry in cluster.nodes:
-            if not is_process_alive(entry.process) or entry.is_paused:
+            if entry.why_not_running():
                 continue
             config = entry.config
             client = await stack.enter_async_context(connect_node(config, CONNECT_S))

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from shoal.cluster.live.etcd import EtcdFailed, find_binary
-from shoal.cluster.record import BENCH, RPC_SOCKET, Cluster, ClusterError, is_simulated
+from shoal.cluster.record import BENCH, RPC_SOCKET, Cluster, ClusterError, is_simulated, operator_certificates
 from shoal.kvstore.etcd import EtcdStore
 from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
 from shoal.node.edge.grpc.client import TIMEOUT_S, NodeClient
@@ -68,6 +68,4 @@ async def describe_failed_call(config: NodeConfig, error: Exception) -> str:
 
 def _load_client_credentials(config: NodeConfig) -> ReloadingTlsCredentials | None:
     """Load the client certificate of the `shoal` command, which is stored next to the node's."""
-    return (
-        None if config.certificates is None else ReloadingTlsCredentials(config.certificates.parent / BENCH)
-    )
+    return None if config.certificates is None else ReloadingTlsCredentials(operator_certificates(config))

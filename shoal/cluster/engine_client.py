@@ -28,6 +28,8 @@ from shoal.scenario.worlds.testbed import Outcome
 
 TIMED_OUT = 504
 """The HTTP status that the client reports when a node does not answer within the client's own timeout."""
+NOT_RELAYED = "Shoal-Not-Relayed"
+"""The header of a response that comes from a relay, because the request has not reached its node."""
 TIMEOUT_S = 5.0
 LISTING_S = 2.0
 """The timeout for listing containers."""
@@ -101,6 +103,8 @@ class EngineClient:
             if not timeout_s:
                 timeouts.Deadline(self._timeout_s).wait_readable(connected.fileno())
             response = connection.getresponse()
+            if response.getheader(NOT_RELAYED):
+                raise EngineApiError(json.loads(response.read())["message"], 0)
             while received is not None and (piece := response.read1()):
                 received += piece
             data = response.read() if received is None else bytes(received) + response.read()
@@ -258,7 +262,7 @@ def list_node_containers(entry: NodeEntry, *, ended: bool = False) -> list[dict[
 
     With ``ended``, include stopped containers.
     """
-    if entry.state == "elsewhere" or not entry.is_alive or entry.is_paused:
+    if entry.why_not_running():
         return None
     try:
         listed = EngineClient(entry.config.socket_path, LISTING_S).request_json(

@@ -45,7 +45,8 @@ async def stream_events(
         raise ClusterError(f"--broker: {invalid_value_message('broker', str, broker)}")
     living = {entry.config.name for entry in cluster.nodes if entry.is_alive} if cluster else set()
     async with connect_to_broker(broker) as subscriber:
-        subscription = _ClusterEventSubscription(subscriber, cluster.name if cluster else "+", warn)
+        topic_name = (cluster.topic_name or cluster.name) if cluster else "+"
+        subscription = _ClusterEventSubscription(subscriber, topic_name, warn)
         for event in await subscription.fetch_recent_events(living):
             yield event
         if not follow:

@@ -1,21 +1,18 @@
-"""Starts and stops clusters, restarts nodes, and sends commands to the supervisor."""
+"""Starts and stops clusters, and their nodes."""
 
 from __future__ import annotations
 
-import json
 import os
 import select
 import shutil
 import signal
-import socket
 import ssl
 import subprocess
 import sys
 from collections.abc import Callable
-from contextlib import suppress
-from functools import partial
+from contextlib import closing, suppress
 from pathlib import Path
-from typing import Any, Literal
+from typing import Literal
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster.address_blocks import reserve_address_block
@@ -38,16 +35,17 @@ from shoal.cluster.record import (
     ClusterError,
     ClusterFromNewerVersion,
     ClusterTimedOut,
-    NodeEntry,
     cluster_directory_path,
     disk_full_message,
     load,
     require_running_cluster,
 )
+from shoal.cluster.supervisor_client import check_restartable as check_restartable
+from shoal.cluster.supervisor_client import check_started, log_tail
+from shoal.cluster.supervisor_client import send_supervisor_command as send_supervisor_command
 from shoal.machine import timeouts
 
 STOP_TIMEOUT_S = 15.0
-LOG_LINES = 5
 FULL_BYTES = 1 << 20
 """If a start fails with fewer free bytes than this, a full disk is reported as the cause."""
 
@@ -93,7 +91,7 @@ def remove_dead_cluster(name: str) -> None:
     cluster = load(name)
     if cluster is not None:
         is_seen = is_process_alive(cluster.supervisor) or any(entry.is_alive for entry in cluster.nodes)
-        if is_seen or is_cluster_directory_locked(cluster.directory):
+        if is_seen or cluster.is_remote or is_cluster_directory_locked(cluster.directory):
             raise ClusterError(
                 f'cluster "{name}" is already running: see "{suggested_command("status", name)}", '
                 f'stop it with "{suggested_command("down", name)}", or start another one with --name'
@@ -182,11 +180,9 @@ def _wait_ready(name: str, supervisor: ProcessIdentity | None, changes: int, pro
         if all(entry.state == "ready" for entry in cluster.nodes):
             return cluster
         for entry in cluster.nodes:
-            _check_started(entry)
+            check_started(entry)
         if is_over:
-            raise ClusterError(
-                f"the cluster did not start: {_log_tail(cluster.directory / 'supervisor.log')}"
-            )
+            raise ClusterError(f"the cluster did not start: {log_tail(cluster.directory / 'supervisor.log')}")
         starting = [supervisor, *(entry.process for entry in cluster.nodes if entry.state != "ready")]
         deadline.restart()
         while not select.select([changes], [], [], timeouts.STEP_S)[0]:
@@ -199,89 +195,34 @@ def _wait_ready(name: str, supervisor: ProcessIdentity | None, changes: int, pro
         is_over = not os.read(changes, 4096)
 
 
-def _check_started(entry: NodeEntry) -> None:
-    """Raise ClusterError if the node has died."""
-    if entry.state == "dead":
-        log = entry.config.directory / "output.log"
-        raise ClusterError(f"{entry.config.name} did not start: {_log_tail(log)}")
-
-
-def _log_tail(log: Path) -> str:
-    try:
-        lines = log.read_text(errors="replace").strip().splitlines()
-    except OSError:
-        lines = []
-    return " / ".join(lines[-LOG_LINES:]) or "its log is empty"
-
-
-def send_supervisor_command(cluster: Cluster, *, timeout_s: float = timeouts.HANG_S, **words: str) -> Any:
-    """Have a cluster's supervisor process execute a command, and return the response. Raises ClusterError."""
-    if cluster.is_remote:
-        raise ClusterError(f'cluster "{cluster.name}" runs on other machines: you can only do this there')
-    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as connection:
-        connection.settimeout(timeout_s * timeouts.timeout_scale_factor())
-        try:
-            connection.connect(str(cluster.command_socket))
-            connection.sendall(json.dumps(words).encode())
-            connection.shutdown(socket.SHUT_WR)
-            timeouts.Deadline(timeout_s).wait_readable(connection.fileno())
-            answer = json.loads(connection.recv(65536) or b"{}")
-        except (OSError, ValueError) as error:
-            raise (ClusterTimedOut if isinstance(error, TimeoutError) else ClusterError)(
-                f'the supervisor of cluster "{cluster.name}" does not answer ({error}): '
-                f'stop the cluster with "{suggested_command("down", cluster.name)}", '
-                f'and start it again with "{suggested_command("up -d", cluster.name)}"'
-            ) from None
-    if "error" in answer:
-        raise ClusterError(answer["error"])
-    return answer
-
-
-def check_restartable(cluster: Cluster) -> None:
-    """Raise ClusterError if Shoal's code has changed since the cluster started.
-
-    A restarted node would then mix the old modules that are already loaded with new modules from disk.
-    """
-    if cluster.is_simulated or cluster.is_remote or cluster.code == "":
-        return
-    from shoal.versions.code_digest import code_digest
-
-    if cluster.code != code_digest():
-        raise ClusterError(
-            f'another version of Shoal has started cluster "{cluster.name}", so a node might not come back. '
-            f'Nothing was stopped. "{suggested_command("down", cluster.name)}" deletes the cluster, '
-            f'and "{suggested_command("up -d", cluster.name)}" starts a new one'
-        )
-
-
 def restart(name: str, node: str) -> None:
     """Restart a node, and wait until it is ready. Raises ClusterError."""
-    cluster = require_running_cluster(name)
-    if cluster.node_by_name(node).is_alive:  # a dead one has nothing to lose
-        check_restartable(cluster)
-    send_supervisor_command(cluster, command="restart", node=node)
-    _check_started(require_running_cluster(name).node_by_name(node))
+    from shoal.cluster.hosts.host import open_host  # slow to import, and `shoal up` does not need it
+
+    with closing(open_host(require_running_cluster(name), node)) as host:
+        host.power.restart()
 
 
 def kill_pause_or_resume_node(cluster_name: str, node: str, verb: Literal["kill", "pause", "resume"]) -> None:
-    """Freeze, resume or kill a node (live/node_processes.py). Raises ClusterError if it is not running."""
-    from shoal.cluster.live import node_processes  # slow to import, and `shoal up` does not need it
+    """Kill, freeze or resume a node. Raises ClusterError if it is not running."""
+    from shoal.cluster.hosts.host import open_host
 
     cluster = require_running_cluster(cluster_name)
-    entry = cluster.require_node_on_this_machine(node)
-    unfinished: list[str] = []
-    actions: dict[str, Callable[[NodeEntry], bool]] = {
-        "kill": partial(node_processes.kill, on_unfinished=partial(unfinished.append, node)),
-        "pause": node_processes.freeze,
-        "resume": node_processes.resume,
-    }
-    if cluster.is_simulated and entry.is_alive:
-        send_supervisor_command(cluster, command=verb, node=node)
-    elif cluster.is_simulated or not actions[verb](entry):
+    with closing(open_host(cluster, node)) as host:
+        if cluster.is_simulated:
+            if was_running := cluster.node_by_name(node).is_alive:
+                send_supervisor_command(cluster, command=verb, node=node)
+        elif verb == "kill":
+            if (result := host.power.kill()) == "killed during a sync":
+                raise ClusterError(
+                    f"{node} is killed, but had not finished all syncs: it may have lost synced data"
+                )
+            was_running = result == "killed"
+        else:
+            was_running = host.power.freeze() if verb == "pause" else host.power.resume()
+    if not was_running:
         again = suggested_command(f"restart {node}", cluster_name)
         raise ClusterError(f'{node} is not running: start it with "{again}"')
-    if unfinished:
-        raise ClusterError(f"{node} is killed, but had not finished all syncs: it may have lost synced data")
 
 
 @ignore_interrupts()

@@ -27,6 +27,7 @@ from typing import Literal
 import msgspec
 
 from shoal.advice.suggestions import suggested_command
+from shoal.cluster import gateway_client
 from shoal.cluster.processes import ProcessIdentity, is_process_alive, is_stopped_by_signal
 from shoal.node.config import NodeConfig
 from shoal.versions.stored_formats import CLUSTER, UnknownFormat
@@ -52,9 +53,9 @@ RECORDING = "recording.jsonl"
 BROKER_SOCKET = "mqtt.sock"
 METRICS_PASSWORD = "metrics-password"  # noqa: S105 - the name of a file
 
-State = Literal["starting", "ready", "paused", "dead", "elsewhere"]
-""""elsewhere": the node runs on another machine, and cannot be started or stopped from here.
-"paused" is only recorded for simulated nodes; for live ones, /proc shows it.
+State = Literal["starting", "ready", "paused", "dead", "silent", "elsewhere"]
+"""A node on another machine is "silent" if nothing answers, and "elsewhere" if only its gRPC port does.
+"paused" is not recorded for live nodes of this machine; /proc shows it.
 """
 
 
@@ -85,15 +86,47 @@ class NodeEntry(msgspec.Struct, kw_only=True):
     config: NodeConfig
     process: ProcessIdentity | None = None
     state: State = "starting"
+    is_remote: bool = False
+    """The node runs on another machine. Its state is that of the moment at which the record was loaded."""
+    operator_address: str = ""
+    no_access: str = ""
+    """Why the operator port of a node on another machine cannot be used, and what to do."""
+
+    def __post_init__(self) -> None:
+        self.is_remote |= self.state == "elsewhere"  # version 2 of the record has only the state
 
     @property
     def is_alive(self) -> bool:
-        """Whether the node is running. A node on another machine always counts as running."""
-        return self.state == "elsewhere" or is_process_alive(self.process)
+        """Whether the node is running, or frozen."""
+        return self.state not in ("dead", "silent") if self.is_remote else is_process_alive(self.process)
+
+    @property
+    def current_state(self) -> State:
+        """The node's state, corrected by what /proc shows."""
+        if not self.is_remote and not self.is_alive:
+            return "dead"
+        return "paused" if self.is_paused else self.state
+
+    def why_not_running(self) -> str:
+        """Say that the node is dead, frozen or silent, and what to do; "" if it runs."""
+        name, cluster = self.config.name, self.config.cluster
+        match self.current_state:
+            case "dead":
+                return (
+                    f'{name} is not running: start it with "{suggested_command(f"restart {name}", cluster)}"'
+                )
+            case "paused":
+                return f'{name} is frozen: resume it with "{suggested_command(f"resume {name}", cluster)}"'
+            case "silent" if self.operator_address:
+                return self.no_access
+            case "silent":
+                return f"{name} does not answer: check that its machine or container runs"
+            case _:
+                return ""
 
     @property
     def is_paused(self) -> bool:
-        """Whether the node runs on this machine and is frozen."""
+        """Whether the node is frozen."""
         return self.state == "paused" or (self.process is not None and is_stopped_by_signal(self.process))
 
 
@@ -125,6 +158,8 @@ class Cluster(msgspec.Struct, kw_only=True):
     """The fast path's process, which lets containers exchange frames in the kernel (node/edge/fast_path)."""
     code: str | None = None
     """The digest of the supervisor's code; "" for a temporary cluster, None if an older Shoal started it."""
+    topic_name: str = ""
+    """The cluster's name in MQTT topics, if nodes on other machines have their own name for it."""
 
     def node_by_name(self, name: str) -> NodeEntry:
         """Return a node by name. Raises ClusterError."""
@@ -133,17 +168,10 @@ class Cluster(msgspec.Struct, kw_only=True):
                 return entry
         raise NoSuchNode(self, name)
 
-    def require_node_on_this_machine(self, name: str) -> NodeEntry:
-        """Return a node by name that runs on this machine. Raises ClusterError."""
-        entry = self.node_by_name(name)
-        if entry.state == "elsewhere":
-            raise ClusterError(f"{name} runs on another machine: you can only do this there")
-        return entry
-
     @property
     def is_remote(self) -> bool:
         """Whether the cluster runs on other machines."""
-        return any(entry.state == "elsewhere" for entry in self.nodes)
+        return any(entry.is_remote for entry in self.nodes)
 
     @property
     def is_simulated(self) -> bool:
@@ -161,7 +189,7 @@ class Cluster(msgspec.Struct, kw_only=True):
     @property
     def mqtt_broker_address(self) -> str:
         """The MQTT broker's host:port or socket path, or "" if the cluster has no broker."""
-        return self.nodes[0].config.broker
+        return next((entry.config.broker for entry in self.nodes if entry.config.broker), "")
 
     @property
     def certificate_directory(self) -> Path | None:
@@ -195,6 +223,13 @@ class Cluster(msgspec.Struct, kw_only=True):
 def is_simulated(config: NodeConfig) -> bool:
     """Return whether a node is simulated, in which case no real socket listens at its IP addresses."""
     return config.socket_path.name == SIMULATED_SOCKET
+
+
+def operator_certificates(config: NodeConfig) -> Path:
+    """Return the directory with the certificate that the `shoal` command shows to a node. Raises OSError."""
+    if config.certificates is None:
+        raise FileNotFoundError("the cluster has no certificates")
+    return config.certificates.parent / BENCH
 
 
 def etcd_member_name(member: int) -> str:
@@ -280,8 +315,17 @@ def _decode_path(kind: type, value: object) -> object:
 
 
 def require_running_cluster(name: str) -> Cluster:
-    """Return a running cluster. Raises ClusterError if there is none."""
+    """Return a running cluster, with the hosts that it has now. Raises ClusterError if there is none."""
     cluster = load(name)
+    if cluster is not None and cluster.is_remote:
+        try:
+            gateway_client.refresh_record(cluster.command_socket)
+        except OSError as error:
+            log = cluster.directory / gateway_client.LOG
+            raise ClusterError(
+                f'the hosts of cluster "{name}" cannot be listed ({error}): see {log}'
+            ) from None
+        cluster = load(name)
     if cluster is None:
         raise ClusterError(
             f'cluster "{name}" is not running: start it with "{suggested_command("up -d", name)}"'

@@ -1,16 +1,20 @@
-"""Connects to a swarm on other machines, so that `shoal` can inspect it and inject faults.
+"""Connects to a swarm on other machines, so that all commands can use it.
 
-It reads the live nodes and their addresses from etcd, and saves them as a cluster on this machine, together
-with a copy of the client certificate.
+It saves the swarm as a cluster of this machine, with a copy of the client certificate. From then on, the
+cluster's gateway keeps that record up to date (hosts/gateway.py).
 """
 
 from __future__ import annotations
 
+import asyncio
 import shutil
+import signal
 import time
 from collections.abc import Sequence
 from pathlib import Path
 
+from shoal.cluster.hosts.members import read_nodes
+from shoal.cluster.processes import send_signal, wait_for_exit
 from shoal.cluster.record import (
     BENCH,
     Cluster,
@@ -19,88 +23,61 @@ from shoal.cluster.record import (
     cluster_directory_path,
     load,
     make_private_directory,
+    require_running_cluster,
 )
 from shoal.kvstore.errors import StoreError, StoreUnavailable
 from shoal.kvstore.etcd import EtcdStore
-from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
+from shoal.machine import timeouts
+from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
 from shoal.node.edge.tls.credentials import ReloadingTlsCredentials
 from shoal.node.edge.tls.handshake_errors import check_store_tls_handshake
 from shoal.node.errors import NodeError
-from shoal.node.model.member import Member, NodeRecord
-from shoal.node.state import keys
-from shoal.node.state.codec import decode
 
 NO_BLOCK = -1
 """The address block of a remote cluster, which uses no addresses on this machine."""
 
 
 async def connect(name: str, endpoints: Sequence[str], certificates: Path | None) -> Cluster:
-    """Save a cluster record with the live nodes of the swarm at these etcd endpoints. Raises ClusterError."""
+    """Save a cluster record with the nodes of the swarm at these etcd endpoints. Raises ClusterError."""
     directory = cluster_directory_path(name)
     known_cluster = load(name)
     if known_cluster is not None and not known_cluster.is_remote:
         raise ClusterError(f'cluster "{name}" runs on this machine: choose another --name')
-    members, records = await _read_members(endpoints, certificates)
-    make_private_directory(directory.parent)
-    make_private_directory(directory)
+    cluster = Cluster(
+        name=name, directory=directory, block=NO_BLOCK, swarm=True, tls=certificates is not None, nodes=[]
+    )
+    cluster.nodes = await _read_nodes(cluster, endpoints, certificates)
+    cluster.make_directory()
+    if known_cluster is not None and (gateway := known_cluster.supervisor) is not None:
+        send_signal(gateway, signal.SIGKILL)  # it has the former endpoints
+        wait_for_exit([gateway], timeouts.HANG_S)
     if certificates is not None and certificates != directory / "certificates" / BENCH:
         _copy_certificate(certificates, directory / "certificates" / BENCH)
-    cluster = Cluster(
-        name=name,
-        directory=directory,
-        block=NO_BLOCK,
-        swarm=True,
-        tls=certificates is not None,
-        nodes=[],
-    )
-    for member in members:
-        config = _reconstruct_node_config(member, records[member.name].role, cluster, endpoints)
-        cluster.nodes.append(NodeEntry(config=config, state="elsewhere"))
     cluster.save_record()
-    return cluster
+    return await asyncio.to_thread(require_running_cluster, name)
 
 
-async def _read_members(
-    endpoints: Sequence[str], certificates: Path | None
-) -> tuple[list[Member], dict[str, NodeRecord]]:
-    """Return the living members, and all node records by name. Raises ClusterError."""
+async def _read_nodes(
+    cluster: Cluster, endpoints: Sequence[str], certificates: Path | None
+) -> list[NodeEntry]:
+    """Return the swarm's nodes. Raises ClusterError."""
     try:
         credentials = ReloadingTlsCredentials(certificates) if certificates is not None else None
         store = EtcdStore(
             endpoints, credentials=lambda: credentials and credentials.grpc_channel_credentials()
         )
         try:
-            alive, all_nodes = await store.list(keys.MEMBERS), await store.list(keys.NODES)
+            nodes = await read_nodes(store, cluster, endpoints)
         except StoreUnavailable:
             await check_store_tls_handshake(endpoints, credentials, time.time())
             raise
         finally:
             await store.close()
-        records = {node.name: node for node in (decode(item.value, NodeRecord) for item in all_nodes.items)}
-        members = [decode(item.value, Member) for item in alive.items]
     except (StoreError, NodeError, ValueError) as error:
         raise ClusterError(str(error)) from None
-    members = [member for member in members if member.name in records]
-    if not members:
+    if not nodes:
         raise ClusterError(f"the swarm at {endpoints[0]} has no living node")
-    return sorted(members, key=lambda member: (len(member.name), member.name)), records
-
-
-def _reconstruct_node_config(
-    member: Member, role: str, cluster: Cluster, endpoints: Sequence[str]
-) -> NodeConfig:
-    """Reconstruct a remote node's configuration from its records in etcd."""
-    return NodeConfig(
-        name=member.name,
-        cluster=cluster.name,
-        directory=cluster.directory / member.name,
-        underlay_address=member.underlay_address,
-        lan_address=f"{member.lan_address}/24",
-        control_port=int(member.control_address.rpartition(":")[2]),
-        store=tuple(endpoints),
-        role=role,
-        certificates=cluster.certificate_directory and cluster.certificate_directory / member.name,
-    )
+    return nodes
 
 
 def _copy_certificate(certificates: Path, place: Path) -> None:

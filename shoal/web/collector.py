@@ -9,9 +9,8 @@ import time
 from collections.abc import Callable, Collection, Coroutine, Hashable, Mapping, Sequence
 from functools import partial
 
-from shoal.cluster import remote
 from shoal.cluster.connections import connect_node
-from shoal.cluster.record import BENCH, Cluster, ClusterError, NodeEntry, require_running_cluster
+from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load, require_running_cluster
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.config import NodeConfig
 from shoal.node.edge.grpc.client import NodeClient
@@ -28,7 +27,7 @@ TICK_S = 0.1
 POLL_S, POLL_MANY_S, MANY = 0.25, 0.7, 12
 """The polling interval per node: POLL_S, or POLL_MANY_S in a cluster of at least MANY nodes."""
 ANSWER_S = 2.0
-MEMBERS_S = 3.0
+MEMBERS_S = 1.0
 """The polling interval for the member list of a remote swarm."""
 _Answer = State | tuple[Overview, Sequence[ActiveFault]]
 """A node's overview and active faults, or the state that explains why it did not respond."""
@@ -103,7 +102,7 @@ class ClusterPoller:
         The dict's keys identify the tasks. A node's keys change when it restarts, so its tasks are replaced.
         """
         if (version := _cluster_file_inode_and_mtime(self.cluster)) != self._record_version:
-            self.cluster, self._record_version = require_running_cluster(self.cluster.name), version
+            self.cluster, self._record_version = load(self.cluster.name) or self.cluster, version
         self._walks = {
             name: self._walks.get(name) or PacketPathRecorder(self._journal, name) for name in self._watched()
         }
@@ -112,7 +111,9 @@ class ClusterPoller:
             life = entry.config.name, entry.config.underlay_address, entry.state, repr(entry.process)
             wanted[life] = partial(self._poll_node, entry)
             wanted |= {
-                (life, name): partial(self._capture_packets, entry.config, name) for name in self._walks
+                (life, name): partial(self._capture_packets, entry.config, name)
+                for name in self._walks
+                if entry.state != "silent"
             }
         if self.cluster.is_remote:
             wanted["members"] = self._poll_swarm_members
@@ -140,7 +141,7 @@ class ClusterPoller:
 
     async def _query_node(self, entry: NodeEntry, client: NodeClient) -> _Answer:
         if not entry.is_alive:
-            return "dead"
+            return "silent" if entry.state == "silent" else "dead"
         if entry.is_paused:
             return "frozen"
         try:
@@ -195,18 +196,10 @@ class ClusterPoller:
 
     async def _poll_swarm_members(self) -> None:
         while True:
-            known = self.cluster
-            with contextlib.suppress(ClusterError):  # etcd is unreachable, which the nodes report too
-                found = await remote.connect(
-                    known.name,
-                    known.etcd_endpoints,
-                    known.certificate_directory and known.certificate_directory / BENCH,
-                )
-                self.cluster = found
-                for node in self._journal.latest_values_by_key("host").keys() - {
-                    entry.config.name for entry in found.nodes
-                }:
-                    self._recorder.record_unresponsive_node(node, "silent")
+            self.cluster = await asyncio.to_thread(require_running_cluster, self.cluster.name)
+            names = {entry.config.name for entry in self.cluster.nodes}
+            for node in self._journal.latest_values_by_key("host").keys() - names:
+                self._recorder.record_unresponsive_node(node, "silent")
             await asyncio.sleep(MEMBERS_S)
 
 

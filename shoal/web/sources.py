@@ -62,7 +62,7 @@ class ClusterPageSource:
         return await self._actions.run(command)
 
     def node_config(self, node: str) -> NodeConfig:
-        return self._collector.cluster.require_node_on_this_machine(node).config
+        return self._collector.cluster.node_by_name(node).config
 
 
 class SimulationPageSource:

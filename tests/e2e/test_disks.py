@@ -7,7 +7,7 @@ import glob
 import os
 import signal
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from pathlib import Path
 
 import pytest
@@ -22,6 +22,7 @@ from shoal.cluster.testbed.play import play
 from shoal.node.edge.keeper.disk import status
 from shoal.scenario.files.load import load
 from tests.support import full_disk
+from tests.support.connected import connected_to
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("fuse", "namespaces")]
 NAME = "disks"
@@ -64,9 +65,12 @@ def host(lab_home: Path) -> Iterator[Path]:
     stop(NAME)
 
 
-@pytest.fixture
-def swarm(host: Path) -> Iterator[shoal.Swarm]:
-    with shoal.live(NAME) as running:
+@pytest.fixture(params=["local", "connected"])
+def swarm(host: Path, request) -> Iterator[shoal.Swarm]:
+    with (
+        connected_to(NAME) if request.param == "connected" else nullcontext(NAME) as name,
+        shoal.live(name) as running,
+    ):
         yield running
 
 

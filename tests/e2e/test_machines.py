@@ -203,18 +203,16 @@ def test_the_bench_breaks_and_heals_a_swarm_on_other_machines(
 
     assert "node-1, node-2, node-3" in shoal("connect", "10.231.0.1:2379", "--certificates", str(bench))[1]
     status = json.loads(shoal("status", "--json")[1])
-    assert [(node["state"], node["store"]) for node in status["nodes"]] == [("elsewhere", "connected")] * 3
+    assert [(node["state"], node["store"]) for node in status["nodes"]] == [("ready", "connected")] * 3
     assert [node["role"] for node in status["nodes"]] == ["manager", "manager", "worker"]
     assert shoal("chaos", "partition", "node-1", "node-3", "--for", "60s")[0] == 0
     assert not pings(docker_at, third)
     assert "underlay_fault" in shoal("drops", "node-3")[1]
     assert shoal("chaos", "heal")[0] == 0
     assert pings(docker_at, third)
-    assert shoal("kill", "node-3") == (
-        1,
-        "shoal: node-3 runs on another machine: you can only do this there\n",
-    )
-    assert "you can only do this there" in shoal("chaos", "store", "lose", "1")[1]
+    assert "probe" in shoal("ps")[1]
+    assert shoal("trace", "node-3/probe", "web")[0] == 0
+    assert "cannot stop a member" in shoal("chaos", "store", "lose", "1")[1]
     assert 'cluster "room" is already running' in shoal("up", "-d")[1]
     assert shoal("down")[0] == 0
     assert pings(docker_at, third)  # the swarm is not this bench's to end

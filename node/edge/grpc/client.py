@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import math
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from types import TracebackType
 from typing import Any, NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from shoal.machine import timeouts
 
@@ -41,6 +44,7 @@ from .messages import (
 )
 
 TIMEOUT_S = 3.0
+CLOCK_READINGS = 8
 HEAL_CALLS_MAX = 15
 """The most Heal calls for one healing. Each call waits up to IN_FORCE_S (chaos.py) for the kernel."""
 
@@ -72,6 +76,7 @@ class NodeClient:
         alive, the timeout is extended, up to timeouts.HANG_S seconds.
         """
         self.address = address
+        self.has_own_clock = not address.startswith(("127.", "unix:"))
         self._timeout_s = timeout_s
         self.is_up = is_up or (lambda: False)
         ping_s = timeouts.HANG_S if is_up else PING_S
@@ -208,10 +213,11 @@ class NodeClient:
         The block is entered once the capture has started, and receives an async iterator. Each item is a
         batch of captured frames, paired with the faults that have started or ended in the meantime.
         """
+        offsets = await _bound_wall_offset(self) if self.has_own_clock else (-math.inf, math.inf)
         call = self._inspection.Capture(struct_to_protobuf(inspection_pb2.CaptureRequest, wanted))
         try:
             await self._wait_until_stream_accepted(call)
-            yield _read_captured_frame_batches(call, self.address)
+            yield _read_captured_frame_batches(call, self.address, offsets)
         finally:
             call.cancel()
 
@@ -222,9 +228,22 @@ class NodeClient:
                 await call.wait_for_connection()
 
 
+async def _bound_wall_offset(client: NodeClient) -> tuple[float, float]:
+    """Return bounds on the seconds that this machine's Unix time is ahead of a node's monotonic clock."""
+    least, most = -math.inf, math.inf
+    for _ in range(CLOCK_READINGS):
+        sent = time.time()
+        now = (await client.fetch_status()).now
+        least, most = max(least, sent - now), min(most, time.time() - now)
+    return least, most
+
+
 async def _read_captured_frame_batches(
-    call: Any, address: str
+    call: Any, address: str, offsets: tuple[float, float]
 ) -> AsyncIterator[tuple[CapturedFrames, tuple[FaultChange, ...]]]:
     with convert_grpc_status_to_errors(address):
         async for response in call:
-            yield protobuf_to_struct(CapturedFrames, response), parse_fault_changes(response)
+            caught = protobuf_to_struct(CapturedFrames, response)
+            if not offsets[0] <= caught.wall_offset_s <= offsets[1]:  # the two machines disagree on the date
+                caught = replace(caught, wall_offset_s=sum(offsets) / 2)
+            yield caught, parse_fault_changes(response)

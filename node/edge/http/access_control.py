@@ -82,15 +82,20 @@ def _is_ipv4_address(name: str) -> bool:
     return True
 
 
-def tls_server_context(directory: Path, *, verifies_clients: bool = False) -> ssl.SSLContext:
+def tls_server_context(
+    directory: Path, *, verifies_clients: bool = False, protocols: tuple[str, ...] = ()
+) -> ssl.SSLContext:
     """Return a TLS server context that reloads the directory's certificate at each handshake.
 
-    With ``verifies_clients``, clients need a certificate from the same CA. Raises OSError.
+    With ``verifies_clients``, clients need a certificate from the same CA. ``protocols`` are the ALPN names
+    that clients can choose (RFC 7301). Raises OSError.
     """
 
     def load_context() -> ssl.SSLContext:
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
         context.load_cert_chain(directory / CERTIFICATE, directory / KEY)
+        if protocols:
+            context.set_alpn_protocols(protocols)
         if verifies_clients:
             context.load_verify_locations(directory / AUTHORITIES)
             context.verify_mode = ssl.CERT_REQUIRED

@@ -23,6 +23,7 @@ from ...swarm.joining import JoinRequest, JoinResponse
 
 ANSWER_BYTES_MAX = 64 * 1024
 TIMEOUT_S = 10.0
+MEMBERSHIP = "swarm.json"
 
 
 class SwarmMembership(msgspec.Struct, frozen=True):
@@ -32,15 +33,23 @@ class SwarmMembership(msgspec.Struct, frozen=True):
     store: tuple[str, ...]
 
 
+def certificates_after_joining(config: NodeConfig) -> Path | None:
+    """Return the directory of the certificates that a node will run with; None if it will have none."""
+    return config.directory / "certificates" if _joins_by_token(config) else config.certificates
+
+
+def _joins_by_token(config: NodeConfig) -> bool:
+    return not config.store and (bool(config.join) or (config.directory / MEMBERSHIP).exists())
+
+
 async def ensure_joined(config: NodeConfig) -> NodeConfig:
     """Join the configured swarm, unless the node has done so before. Raises NodeError.
 
     Returns the node's configuration with the store's addresses, the role and the certificates filled in.
     """
-    kept = config.directory / "swarm.json"
-    if config.store or not (kept.exists() or config.join):
+    kept, certificates = config.directory / MEMBERSHIP, certificates_after_joining(config)
+    if certificates is None or not _joins_by_token(config):
         return config
-    certificates = config.directory / "certificates"
     if not kept.exists():
         response = await _request_to_join_swarm(config, certificates)
         draft = kept.with_suffix(".new")

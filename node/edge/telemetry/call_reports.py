@@ -8,32 +8,18 @@ before any container runs.
 from __future__ import annotations
 
 import asyncio
-import os
 import socket
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import msgspec
 
 from ...chaos.calls.reports import Missed, Report
 from ...chaos.calls.tracker import CallReaders, CallTracker
+from .follower_files import FOLLOWERS, short_socket_path
 
-FOLLOWERS = "call-followers"
-"""The folder in the directory of a node."""
 BATCH_S = 0.015
 UNSENT_BYTES_MAX = 16 << 20
 """A follower that is so far behind misses reports, and is told so."""
-
-
-@contextmanager
-def short_socket_path(path: Path) -> Iterator[str]:
-    """Yield a name for ``path`` that fits the 108 bytes of a socket's address. Raises OSError."""
-    folder = os.open(path.parent, os.O_PATH)
-    try:
-        yield f"/proc/self/fd/{folder}/{path.name}"
-    finally:
-        os.close(folder)
 
 
 class _Follower:

@@ -27,57 +27,14 @@ from ...containers.defaults import BUILD_LABEL
 from ...containers.output_tap import container_name_event, subscribe_to_container_output
 from ...errors import Failed
 from ...model.contact_events import ContactEvent
-from ...model.output_events import CONTAINER_BYTES_MAX, Named, OutputEvent, Started, Wrote
+from ...model.output_events import CONTAINER_BYTES_MAX, OutputEvent, Started, Wrote
+from .follower_files import FILE_BYTES_MAX, JOURNALS, UNTIMED, Closed, Opened, Record, append
 
-JOURNALS = "output-journals"
-"""The folder in the directory of a node."""
-FILE_BYTES_MAX = 1 << 30
-UNTIMED = ".untimed.jsonl"
-"""The suffix of a journal whose follower does not need to know exactly how late each line was read."""
 TICK_S, UNTIMED_TICK_S = 0.01, 1.0
 TICKS = 4
 """Ticks to remember. Data in a pipe at one tick is read before the third tick (loop iteration) after it."""
 LOCK_TICKS = 100
 """Ticks between two checks whether the followers still hold their locks."""
-
-
-class Opened(msgspec.Struct, frozen=True, tag=True, array_like=True):
-    """The first record that a node writes after opening a file in which it logs its containers' output.
-
-    The record lists the containers that exist at that moment.
-    """
-
-    containers: tuple[Named, ...]
-    """All of the node's containers at this moment."""
-    running: tuple[str, ...]
-    """The ids of the running containers, whose earlier output is missing."""
-
-
-class Closed(msgspec.Struct, frozen=True, tag=True, array_like=True):
-    """The record that a node appends to its log of container output at shutdown, to mark it as complete."""
-
-    at: float
-
-
-class Resumed(msgspec.Struct, frozen=True, tag=True, array_like=True):
-    """A marker in a journal of container output, showing that a frozen node resumed at the time ``at``.
-
-    All output printed before that time has been written to the journal.
-    """
-
-    at: float
-
-
-Record = OutputEvent | ContactEvent | Opened | Closed | Resumed
-
-
-def append(descriptor: int, record: Record) -> int:
-    """Append a record to an output journal file as JSON; return the bytes written. Raises OSError."""
-    # The first newline ends a record that a killed node has left unfinished.
-    line = b"\n%b\n" % msgspec.json.encode(record)
-    if os.write(descriptor, line) < len(line):
-        raise OSError("the disk is full")
-    return len(line)
 
 
 @dataclass(slots=True)

@@ -1,4 +1,4 @@
-"""Serves TLS with half-close, which asyncio's own TLS lacks: it closes the connection at close_notify.
+"""Speaks TLS with half-close, which asyncio's own TLS lacks: it closes the connection at close_notify.
 
 The docker command sends close_notify at the end of its input, and then reads the output (RFC 8446, 6.1).
 """
@@ -17,7 +17,7 @@ LINGER_S = 2.0
 
 
 class TlsTransport(asyncio.Transport, asyncio.Protocol):
-    """A server-side TLS layer for asyncio that supports half-close.
+    """A TLS layer for asyncio that supports half-close. Its context decides whether it is the server.
 
     It acts as the asyncio protocol of a TCP connection. After the handshake, it calls ``accept()`` to create
     the application's protocol, and acts as that protocol's transport.
@@ -29,16 +29,21 @@ class TlsTransport(asyncio.Transport, asyncio.Protocol):
     def __init__(self, context: ssl.SSLContext, accept: Callable[[], Any], handshake_s: float = 60.0) -> None:
         self._accept, self._handshake_s = accept, handshake_s
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=True)
+        self._is_server = context.protocol != ssl.PROTOCOL_TLS_CLIENT
+        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=self._is_server)
+        self.error: ssl.SSLError | None = None
+        """Why TLS has failed."""
         self._protocol: Any = None
         self._got_eof = self._sent_eof = self._is_closing = False
 
     # -- as the protocol of the TCP connection ----------------------------------------------------
 
     def connection_made(self, transport: Any) -> None:
-        """Start the timeout within which a new client must complete the TLS handshake."""
+        """Start the timeout of the TLS handshake, and as a client the handshake itself."""
         self._tcp = transport
         self._timer = asyncio.get_running_loop().call_later(self._handshake_s, transport.close)
+        if not self._is_server:
+            self.data_received(b"")
 
     def data_received(self, data: bytes) -> None:
         """Continue the TLS handshake, or decrypt received bytes and pass them to the application.
@@ -60,7 +65,8 @@ class TlsTransport(asyncio.Transport, asyncio.Protocol):
             self._got_eof = True
         except ssl.SSLWantReadError:
             pass
-        except ssl.SSLError:
+        except ssl.SSLError as error:
+            self.error = error
             self.close()
             return
         self.write(b"")
@@ -94,7 +100,7 @@ class TlsTransport(asyncio.Transport, asyncio.Protocol):
         """Tell the application's protocol that the TCP connection has closed."""
         self._timer.cancel()
         if self._protocol is not None:
-            self._protocol.connection_lost(exc)
+            self._protocol.connection_lost(exc or self.error)
 
     # -- as a transport ---------------------------------------------------------------------------
 
@@ -127,13 +133,14 @@ class TlsTransport(asyncio.Transport, asyncio.Protocol):
             self._tcp.write(records)
 
     def write_eof(self) -> None:
-        """Send close_notify and a FIN; reading continues."""
+        """Send close_notify, and as a server also a FIN; reading continues."""
         with contextlib.suppress(ssl.SSLError):  # it waits for the client's close_notify, or TLS has failed
             self._tls.unwrap()
         self.write(b"")
         self._sent_eof = True
-        with contextlib.suppress(OSError):  # the client is gone
-            self._tcp.write_eof()
+        if self._is_server:
+            with contextlib.suppress(OSError):  # the client is gone
+                self._tcp.write_eof()
 
     def is_closing(self) -> bool:
         """Return whether the TLS connection is closing or closed."""
@@ -142,7 +149,7 @@ class TlsTransport(asyncio.Transport, asyncio.Protocol):
     def close(self) -> None:
         """Close the TLS connection gracefully, by sending close_notify.
 
-        The socket closes when the client has also finished sending, or after LINGER_S seconds.
+        A server's socket closes when the client has also finished sending, or after LINGER_S seconds.
         """
         if self.is_closing():
             return
@@ -150,7 +157,8 @@ class TlsTransport(asyncio.Transport, asyncio.Protocol):
         self.write_eof()
         self._tcp.resume_reading()
         self._timer.cancel()
-        self._timer = asyncio.get_running_loop().call_later(0 if self._got_eof else LINGER_S, self._tcp.close)
+        linger_s = LINGER_S if self._is_server and not self._got_eof else 0
+        self._timer = asyncio.get_running_loop().call_later(linger_s, self._tcp.close)
 
     def abort(self) -> None:
         """Close the TCP connection at once, without a TLS shutdown."""

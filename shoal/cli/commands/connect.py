@@ -22,8 +22,7 @@ from shoal.cli.output import name_option, print_next_step
 def command(store: tuple[str, ...], certificates: Path | None, name: str) -> None:
     """Connect to a swarm on other machines. HOST:PORT is the address of its etcd.
 
-    Afterwards, the commands status, chaos, tables, drops and capture work as with a cluster on this machine.
-    If nodes join later, connect again.
+    Afterwards, all commands work as with a cluster on this machine, also for nodes that join later.
 
     \b
     shoal connect 10.0.0.1:2379 --certificates certificates/bench --name classroom
@@ -34,4 +33,7 @@ def command(store: tuple[str, ...], certificates: Path | None, name: str) -> Non
     cluster = asyncio.run(connect(name, store, certificates))
     names = ", ".join(entry.config.name for entry in cluster.nodes)
     click.echo(f"Cluster {name}: {names}", err=True)
+    for entry in cluster.nodes:
+        if entry.no_access and cluster.tls:
+            click.echo(f"{entry.no_access}.", err=True)
     print_next_step(suggested_command("status", name))

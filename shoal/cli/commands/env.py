@@ -32,7 +32,7 @@ def command(node: str | None, unset: bool, shell: str, name: str) -> None:
         return
     if node is None:
         raise click.UsageError(f"name a node: {suggested_command('env node-1', name)}")
-    path = require_running_cluster(name).require_node_on_this_machine(node).config.socket_path
+    path = require_running_cluster(name).node_by_name(node).config.socket_path
     host = shlex.quote(f"unix://{path}")
     # With BuildKit, `docker build` would start its own builder instead of using the host's.
     for key, value in (("DOCKER_HOST", host), ("DOCKER_BUILDKIT", "0")):

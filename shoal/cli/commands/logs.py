@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -11,10 +11,12 @@ from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import json_option, name_option, print_next_step
 from shoal.cli.parameter_types import NODE
 from shoal.cli.terminal import styled
-from shoal.cluster.log_files import NodeLogFollower
-from shoal.cluster.record import require_running_cluster
+from shoal.cluster.record import ClusterError, require_running_cluster
 from shoal.node.edge.telemetry.log_lines import format_json_log_line, format_text_log_line, read
 from shoal.node.settings import LOG_LEVELS
+
+if TYPE_CHECKING:
+    from shoal.cluster.hosts.host import Host
 
 POLL_S = 0.2
 COLORS = {"debug": "bright_black", "warning": "yellow", "error": "red"}
@@ -43,9 +45,9 @@ def command(nodes: tuple[str, ...], set_level: str | None, name: str, **shown: A
     cluster = require_running_cluster(name)
     names = nodes or tuple(entry.config.name for entry in cluster.nodes)
     if set_level is None:
-        _print_logs(
-            [NodeLogFollower(cluster.require_node_on_this_machine(node).config) for node in names], **shown
-        )
+        from shoal.cluster.hosts.host import open_host  # slow to import
+
+        _print_logs([open_host(cluster, node) for node in names], **shown)
         return
     from shoal.cli.node_calls import call_nodes
 
@@ -58,27 +60,33 @@ def command(nodes: tuple[str, ...], set_level: str | None, name: str, **shown: A
     print_next_step(suggested_command(" ".join(["logs", *nodes, "--follow"]), name))
 
 
-def _print_logs(
-    files: list[NodeLogFollower], *, follow: bool, tail: int | None, level: str, as_json: bool
-) -> None:
+def _print_logs(hosts: list[Host], *, follow: bool, tail: int | None, level: str, as_json: bool) -> None:
     """Print the logs, or only their last ``tail`` lines. With ``follow``, keep printing new lines."""
     wanted = LOG_LEVELS[LOG_LEVELS.index(level) :]
     try:
-        lines = _read_new_lines(files, wanted)
+        lines = _read_new_lines(hosts, wanted)
         _print_lines(lines if tail is None else lines[max(0, len(lines) - tail) :], as_json)
         while follow:
             time.sleep(POLL_S)
-            _print_lines(_read_new_lines(files, wanted), as_json)
+            _print_lines(_read_new_lines(hosts, wanted), as_json)
     except KeyboardInterrupt:
         return
     finally:
-        for file in files:
-            file.close()
+        for host in hosts:
+            host.close()
 
 
-def _read_new_lines(files: list[NodeLogFollower], wanted: tuple[str, ...]) -> list[dict[str, Any]]:
+def _read_new_lines(hosts: list[Host], wanted: tuple[str, ...]) -> list[dict[str, Any]]:
     """Read the log lines added since the last call; return those of the ``wanted`` levels, sorted by time."""
-    lines = [read(text) for file in files for text in file.read_new_lines()]
+    lines: list[dict[str, Any]] = []
+    for host in list(hosts):
+        try:
+            lines += map(read, host.logs.read_new_lines())
+        except ClusterError as error:
+            if len(hosts) == 1:
+                raise
+            click.echo(f"{error}. Its log is missing.", err=True)
+            hosts.remove(host)
     return sorted(
         (line for line in lines if line["level"] in wanted), key=lambda line: str(line["timestamp"])
     )

@@ -120,6 +120,5 @@ def restart(node: str, name: str) -> None:
     \b
     shoal restart node-3
     """
-    require_running_cluster(name).require_node_on_this_machine(node)
     lifecycle.restart(name, node)
     _print_outcome_and_next_step(f"{node} is ready.", "status", name)

@@ -7,14 +7,14 @@ from typing import Any
 
 import click
 
-from shoal.advice.suggestions import docker_env_command
+from shoal.advice.suggestions import docker_env_command, suggested_command
 from shoal.cli.output import json_option, name_option, print_json, print_next_step, print_table
 from shoal.cluster.engine_client import (
     container_name_from_list_entry,
     list_node_containers,
     task_and_service_names,
 )
-from shoal.cluster.record import require_running_cluster
+from shoal.cluster.record import ClusterError, require_running_cluster
 from shoal.node.model.address import join_address_and_port
 
 COLUMNS = ("NODE", "CONTAINER", "IMAGE", "STATUS", "ADDRESSES", "PORTS")
@@ -42,17 +42,20 @@ def command(ended: bool, name: str, as_json: bool) -> None:
     found = []
     for entry, containers in zip(nodes, answers, strict=True):
         if containers is None:
-            click.echo(
-                f"{entry.config.name} does not answer. Its containers are missing from the list.", err=True
-            )
+            reason = entry.no_access or f"{entry.config.name} does not answer"
+            click.echo(f"{reason}. Its containers are missing from the list.", err=True)
         found += [_container_json(entry.config.name, container) for container in containers or ()]
+    if all(containers is None for containers in answers):
+        raise ClusterError(f'no host has listed its containers: see "{suggested_command("status", name)}"')
     if as_json:
         print_json(found)
     elif found:
         print_table(COLUMNS, [_table_row(container) for container in found], gap=2)
+    elif None in answers:
+        click.echo("The other hosts have no containers to show.")
     else:
         click.echo("No container is running." if not ended else "There are no containers.")
-        print_next_step(f"{docker_env_command('node-1', name)} && docker run -d --name web nginx")
+        print_next_step(f"{docker_env_command(nodes[0].config.name, name)} && docker run -d --name web nginx")
 
 
 def _container_json(node: str, container: dict[str, Any]) -> dict[str, Any]:

@@ -69,14 +69,10 @@ def _manager_clients(entries: list[NodeEntry], nodes: list[dict[str, Any]]) -> l
 
 def _query_node(entry: NodeEntry) -> dict[str, Any]:
     config = entry.config
-    state: str = entry.state
+    state = entry.current_state
     containers = None
     role = config.role if config.store else "alone"
-    if not entry.is_alive:
-        state = "dead"
-    elif entry.is_paused:
-        state = "paused"
-    elif state == "ready":
+    if state in ("ready", "elsewhere"):
         try:
             info = EngineClient(config.socket_path, TIMEOUT_S).request_json("GET", "/info")
             containers, swarm = info["ContainersRunning"], info["Swarm"]
@@ -87,8 +83,8 @@ def _query_node(entry: NodeEntry) -> dict[str, Any]:
             else:
                 role = "alone"
         except EngineApiError:
-            state = "silent"
-    docker_host = f"unix://{config.socket_path}" if state != "elsewhere" else None
+            state = "silent" if state == "ready" else state
+    docker_host = f"unix://{config.socket_path}"
     return {
         "name": config.name,
         "state": state,
@@ -97,7 +93,7 @@ def _query_node(entry: NodeEntry) -> dict[str, Any]:
         "lan_address6": lan_address6(config.lan_address),
         "underlay_address": config.underlay_address,
         "docker_host": docker_host,
-        "current": docker_host is not None and docker_host == os.environ.get("DOCKER_HOST"),
+        "current": docker_host == os.environ.get("DOCKER_HOST"),
         "containers": containers,
     }
 
@@ -179,5 +175,6 @@ def command(name: str, as_json: bool) -> None:
     nodes: list[dict[str, Any]] = gathered["nodes"]
     if any(node["current"] for node in nodes):
         click.echo("* Docker commands in this terminal go to this node.", err=True)
-    elif any(node["docker_host"] for node in nodes):
-        print_next_step(docker_env_command("node-1", name), "to send docker commands to node-1")
+    else:
+        first = nodes[0]["name"]
+        print_next_step(docker_env_command(first, name), f"to send docker commands to {first}")

@@ -82,8 +82,6 @@ def _container_names(entry: NodeEntry) -> dict[str, str]:
     API is unreachable.
     """
     names = {entry.config.name: "host"}
-    if entry.state == "elsewhere":
-        return names
     try:
         known = EngineClient(entry.config.socket_path).request_json("GET", "/containers/json")
     except EngineApiError:  # ids are good enough

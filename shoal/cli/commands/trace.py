@@ -35,7 +35,7 @@ def command(source: str, destination: str, name: str, as_json: bool) -> None:
     node, slash, container = source.partition("/")
     if not slash or not container:
         raise click.UsageError("name a node and a container, as in node-1/web")
-    entry = cluster.require_node_on_this_machine(node)
+    entry = cluster.node_by_name(node)
     walk = trace(
         cluster, entry, resolve_container_names(container, list_node_containers(entry) or ())[0], destination
     )

@@ -20,9 +20,10 @@ from shoal.cluster.capture.packets import FrameToPacketConverter, Packet, Packet
 from shoal.cluster.capture.recording import CaptureFileEncoder, node_event_packet
 from shoal.cluster.capture.sink import CaptureOutputWriter
 from shoal.cluster.connections import connect_node
-from shoal.cluster.record import ClusterError, NodeEntry, load
+from shoal.cluster.record import ClusterError, NodeEntry, load, require_running_cluster
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.table import ActiveFault
+from shoal.node.config import NodeConfig
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, Unavailable
 from shoal.node.interfaces import NodeUnreachable
@@ -155,7 +156,7 @@ class Capture:
         name = entry.config.name
         while True:
             try:
-                async with connect_node(entry.config) as client:
+                async with connect_node(await self._current_config(entry)) as client:
                     await self._read_capture_stream(name, client, wanted)
             except (NodeUnreachable, NodeError) as error:
                 if name in self._capturing:
@@ -169,6 +170,18 @@ class Capture:
             if load(self._cluster) is None:  # "shoal down"
                 self._sink.ending.set()
             await asyncio.sleep(RETRY_S)
+
+    async def _current_config(self, entry: NodeEntry) -> NodeConfig:
+        """Return a node's settings; on another machine, its address can change. Raises NodeUnreachable."""
+        if entry.is_remote:
+            try:
+                cluster = await asyncio.to_thread(require_running_cluster, self._cluster)
+                entry = cluster.node_by_name(entry.config.name)
+            except ClusterError as error:
+                raise NodeUnreachable(str(error)) from None
+            if reason := entry.why_not_running():
+                raise NodeUnreachable(reason)
+        return entry.config
 
     async def _read_capture_stream(self, node: str, client: NodeClient, wanted: CaptureFilter) -> None:
         packets, left_out = FrameToPacketConverter(node), dict[str, int]()

@@ -30,6 +30,7 @@ from shoal.node.edge.keeper_client.start import is_keeper_command_for_node
 
 PAUSED = "paused"
 """The marker file of a node that Shoal has frozen, which tells that apart from anybody else's SIGSTOP."""
+STOP_S = 5.0
 SYNCS_S = timeouts.HANG_S
 """How long an injected power failure waits for the data folders to finish their pending sync calls."""
 
@@ -75,6 +76,17 @@ def resume(node: NodeEntry) -> bool:
         send_signal(keeper, signal.SIGCONT)
     fast_path.set_node_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=False)
     return send_signal(node.process, signal.SIGCONT)
+
+
+def stop(*nodes: NodeEntry) -> list[ProcessIdentity]:
+    """Shut nodes down, and SIGKILL them after a timeout. Return the processes that still run."""
+    for node in nodes:
+        resume(node)
+        send_signal(node.process, signal.SIGTERM)
+    running = [node.process for node in nodes if node.process is not None]
+    for process in wait_for_exit(running, STOP_S):
+        send_signal(process, signal.SIGKILL)
+    return wait_for_exit(running, timeouts.HANG_S)
 
 
 def kill(node: NodeEntry, on_unfinished: Callable[[], None] = lambda: None) -> bool:

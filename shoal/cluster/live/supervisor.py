@@ -29,21 +29,19 @@ from shoal.cluster.live import fast_path, node_processes
 from shoal.cluster.live.broker import BrokerProcess
 from shoal.cluster.live.etcd import EtcdFailed
 from shoal.cluster.live.lease_expiry import DeadNodeLeaseRevoker
+from shoal.cluster.live.operator_ports import OperatorPorts
 from shoal.cluster.live.store_members import EtcdMemberSupervisor
 from shoal.cluster.live.supervisor_commands import SupervisorCommandServer
 from shoal.cluster.live.swarm_stores import PerSwarmEtcdSupervisor
 from shoal.cluster.log_files import start_log_rotation
 from shoal.cluster.ownership import lock_cluster_directory
-from shoal.cluster.processes import ProcessIdentity, fork, identify_process, send_signal, wait_for_exit
+from shoal.cluster.processes import fork, identify_process, send_signal
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load
 from shoal.linux.syscalls import pidfd_open
-from shoal.machine import timeouts
 from shoal.versions.code_digest import code_digest
 
 if TYPE_CHECKING:
     from shoal.node.edge.process import SupervisorOptions
-
-STOP_S = 5.0
 
 
 class StartupProgressPipe:
@@ -84,6 +82,7 @@ class LiveClusterSupervisor:
         self.swarm_stores = PerSwarmEtcdSupervisor(cluster)
         self.broker = BrokerProcess(cluster) if cluster.own_broker else None
         self.selector = selectors.DefaultSelector()
+        self.operator_ports = OperatorPorts(cluster, self.selector)
         self.children: dict[int, NodeEntry] = {}
         self.leases = DeadNodeLeaseRevoker(self._close_inherited_descriptors)
         self.stopping = False
@@ -121,6 +120,7 @@ class LiveClusterSupervisor:
             for entry in self.cluster.nodes:
                 self._fork_agent(entry, self.cluster.nodes)
             self._save_and_announce_cluster_state()
+            self.operator_ports.open()
             self._run_event_loop()
         except (ClusterError, EtcdFailed) as error:
             print(f"the cluster cannot start: {error}", file=sys.stderr, flush=True)
@@ -188,6 +188,7 @@ class LiveClusterSupervisor:
     def _close_inherited_descriptors(self) -> None:
         """Close the supervisor's file descriptors in a forked child."""
         self.commands.close()
+        self.operator_ports.close()
         self.selector.close()
         self.changes.close()
 
@@ -276,32 +277,20 @@ class LiveClusterSupervisor:
     def _restart_agent(self, entry: NodeEntry) -> None:
         """Stop a node's process if it is running, and fork a new process for the node."""
         if entry.process is not None:
-            process = entry.process
-            node_processes.resume(entry)
-            send_signal(process, signal.SIGTERM)
-            if self._await_exit_or_kill([process]):
-                raise ClusterError(f"{entry.config.name} does not stop (process {process.pid}): try again")
+            if left := node_processes.stop(entry):
+                raise ClusterError(f"{entry.config.name} does not stop (process {left[0].pid}): try again")
+            self._reap_agents()
         self.leases.start_due_revocations()
         self._fork_agent(entry, [entry])
         self._save_and_announce_cluster_state()
 
     # -- stopping ---------------------------------------------------------------------------------
 
-    def _await_exit_or_kill(self, processes: list[ProcessIdentity]) -> list[ProcessIdentity]:
-        """Wait for node processes to exit, and SIGKILL them after a timeout. Return any that still run."""
-        for process in wait_for_exit(processes, STOP_S):
-            send_signal(process, signal.SIGKILL)
-        left = wait_for_exit(processes, timeouts.HANG_S)
-        self._reap_agents()
-        return left
-
     def _stop_all_processes(self) -> None:
         """Stop the cluster's nodes first, and then etcd, the MQTT broker and the helper processes."""
-        for entry in self.cluster.nodes:
-            node_processes.resume(entry)
-            send_signal(entry.process, signal.SIGTERM)
-        running = [entry.process for entry in self.cluster.nodes if entry.process is not None]
-        self._await_exit_or_kill(running)
+        self.operator_ports.kill_server()
+        node_processes.stop(*self.cluster.nodes)
+        self._reap_agents()
         self.leases.kill_revoker_processes()
         if self.store is not None:
             self.store.kill_all()

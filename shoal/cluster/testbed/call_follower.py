@@ -3,21 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-import os
-import secrets
 import time
-from collections.abc import Mapping
 from contextlib import ExitStack
 from functools import partial
-from typing import Protocol
 
 import msgspec
 
+from shoal.cluster.hosts.output import listen_for_call_reports
 from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.packet_observers import NodeClientProvider
 from shoal.node.chaos.calls.reports import Report
-from shoal.node.config import NodeConfig
-from shoal.node.edge.telemetry.call_reports import FOLLOWERS, short_socket_path
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
 from shoal.scenario.worlds.call_log import CallLog
@@ -25,18 +20,10 @@ from shoal.scenario.worlds.call_log import CallLog
 _decode = msgspec.json.Decoder(list[Report]).decode
 
 
-class FollowedTestbed(NodeClientProvider, Protocol):
-    """The part of a live testbed that a CallFollower needs."""
-
-    @property
-    def configs(self) -> Mapping[str, NodeConfig]:
-        """The settings of each node."""
-
-
 class _NodeReports(asyncio.Protocol):
     """Reads the reports of one node, from one of its starts to its end."""
 
-    def __init__(self, testbed: FollowedTestbed, log: CallLog | None, opened: ExitStack) -> None:
+    def __init__(self, testbed: NodeClientProvider, log: CallLog | None, opened: ExitStack) -> None:
         self._testbed, self._log, self._opened = testbed, log, opened
         self._partial_line = b""
 
@@ -61,12 +48,9 @@ class _NodeReports(asyncio.Protocol):
 
 
 class CallFollower:
-    """Makes all nodes follow the connections of their containers, also after a restart.
+    """Logs the calls of all containers of a cluster on this machine, also after a node's restart."""
 
-    Without a log, that only serves faults of calls, which can then read connections from their start.
-    """
-
-    def __init__(self, testbed: FollowedTestbed, log: CallLog | None) -> None:
+    def __init__(self, testbed: NodeClientProvider, log: CallLog) -> None:
         self._testbed, self._log = testbed, log
         self._opened = ExitStack()
 
@@ -74,15 +58,10 @@ class CallFollower:
         """Return once all running nodes follow calls. Raises ClusterError."""
         accept = partial(_NodeReports, self._testbed, self._log, self._opened)
         try:
-            for config in self._testbed.configs.values():
-                path = config.directory / FOLLOWERS / f"{os.getpid()}-{secrets.token_hex(4)}.new"
-                path.parent.mkdir(mode=0o700, exist_ok=True)
-                # From Python 3.13 on, a server looks its address up again when it closes.
-                address = self._opened.enter_context(short_socket_path(path))
-                server = await asyncio.get_running_loop().create_unix_server(accept, address)
+            for host in self._testbed.hosts.values():
+                listening = listen_for_call_reports(host.config.directory, self._opened)
+                server = await asyncio.get_running_loop().create_unix_server(accept, sock=listening)
                 self._opened.callback(server.close)
-                # Only now, because a node deletes a socket at which nobody listens.
-                self._opened.callback(path.rename(path.with_suffix(".sock")).unlink, missing_ok=True)
             for _, client in list(self._testbed.reachable_node_clients()):
                 await client.follow_calls()
         except (OSError, NodeError, NodeUnreachable) as error:
@@ -92,3 +71,14 @@ class CallFollower:
     async def close(self) -> None:
         """Stop following. The log stays as it is."""
         self._opened.close()
+
+
+async def follow_calls_without_log(testbed: NodeClientProvider) -> None:
+    """Make all hosts read connections from their start, which faults of calls need. Raises ClusterError."""
+    try:
+        for host in testbed.hosts.values():
+            host.output.follow_calls()
+        for _, client in list(testbed.reachable_node_clients()):
+            await client.follow_calls()
+    except (OSError, NodeError, NodeUnreachable) as error:
+        raise ClusterError(f"the calls of containers cannot be followed: {error}") from None

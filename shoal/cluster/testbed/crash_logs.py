@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping
+from contextlib import suppress
 from datetime import datetime
 
-from shoal.cluster.log_files import NodeLogFollower
-from shoal.cluster.record import Cluster, disk_full_message, is_disk_full
+from shoal.cluster.hosts.client import HostUnreachable
+from shoal.cluster.hosts.host import Host, open_hosts
+from shoal.cluster.record import Cluster, disk_full_message
 from shoal.judge.verdict import Verdict
 from shoal.machine import timeouts
 from shoal.node.edge.telemetry.log_lines import read
@@ -23,22 +24,23 @@ class NodeCrashLogScanner:
     current run.
     """
 
-    def __init__(self, cluster: Cluster, *, is_new: bool) -> None:
-        self._logs = {entry.config.name: NodeLogFollower(entry.config) for entry in cluster.nodes}
+    def __init__(self, cluster: Cluster, *, is_new: bool, hosts: Mapping[str, Host] | None = None) -> None:
+        self._hosts = hosts or open_hosts(cluster)
         self._crashes = NodeCrashCollector()
-        remote = ", ".join(entry.config.name for entry in cluster.nodes if entry.state == "elsewhere")
-        reason = f"{remote} were not checked for crashes: look for node.bug in the logs on their machines"
-        self.unchecked = Verdict(undecided=(reason,) if remote else ())
+        self._unread = [entry.config.name for entry in cluster.nodes if entry.state == "elsewhere"]
+        unread = ", ".join(self._unread)
+        reason = f"{unread} were not checked for crashes: look for node.bug in the logs on their machines"
+        self.unchecked = Verdict(undecided=(reason,) if self._unread else ())
         self.troubles: dict[str, None] = {}
         """The reasons why this run is undecided: Shoal's own timeouts, a full disk, and replaced images."""
-        self._directory = cluster.directory
+        self._place = None if cluster.is_remote else cluster.directory.parent
         self.full_disk = ""
         """An error message if the cluster's disk was ever full, so that writes failed; otherwise ""."""
         self.stand_ins: dict[tuple[str, str], str] = {}
         """A message for each (node, image) where a built-in image is used instead, even from earlier runs."""
         if not is_new:
-            for node, log in self._logs.items():
-                for line in log.read_new_lines():
+            for node in self._hosts:
+                for line in self._read_new_lines(node):
                     if REPLACED in line:
                         self._record_timeout_or_replaced_image(node, read(line))
         self.troubles.clear()
@@ -48,16 +50,23 @@ class NodeCrashLogScanner:
 
         Lines are missed if a log is rotated twice between two calls.
         """
-        if is_disk_full(self._directory):
-            self.full_disk = disk_full_message(self._directory.parent)
-            self.troubles[self.full_disk] = None
-        offset = time.monotonic() - time.time()
-        for node, log in self._logs.items():
-            for fields in map(read, log.read_new_lines()):
+        for node, host in self._hosts.items():
+            for fields in map(read, self._read_new_lines(node)):
                 if fields["timestamp"]:  # otherwise it is plain output, not a log record
-                    at = datetime.fromisoformat(fields["timestamp"]).timestamp() + offset
+                    at = host.clock.from_wall_time(datetime.fromisoformat(fields["timestamp"]).timestamp())
                     self._crashes.record_event(at, node, fields["event"], fields)
                     self._record_timeout_or_replaced_image(node, fields)
+
+    def _read_new_lines(self, node: str) -> list[str]:
+        host, lines = self._hosts[node], []
+        with suppress(HostUnreachable):  # recorded below, like every other call that has not reached the host
+            lines = host.logs.read_new_lines()
+            if host.logs.is_disk_full():
+                self.full_disk = disk_full_message(self._place or node)
+                self.troubles[self.full_disk] = None
+        if host.failure and node not in self._unread:
+            self.troubles[host.failure] = None
+        return lines
 
     def _record_timeout_or_replaced_image(self, node: str, fields: Mapping[str, str]) -> None:
         if fields["event"] == "node.timed_out":
@@ -83,6 +92,6 @@ class NodeCrashLogScanner:
         )
 
     def close(self) -> None:
-        """Close the logs."""
-        for log in self._logs.values():
-            log.close()
+        """Close the hosts."""
+        for host in self._hosts.values():
+            host.close()

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from dataclasses import dataclass
-from pathlib import Path
 
+from shoal.cluster.hosts.client import HostUnreachable
+from shoal.cluster.hosts.disks import HostDisks
 from shoal.node.edge.keeper.disk import fault_files, status
-from shoal.node.edge.keeper.disk.crash_files import CrashPointFile
 from shoal.node.model.crash_points import CrashPointSpec
 from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.results.fault_effects import counted
@@ -24,38 +25,39 @@ class LiveDataFolderFaultInjector:
     """Injects crash points and power failures into the data folders of one container on a live cluster."""
 
     name: str
-    node_directory: Path
-    volumes: dict[str, Path]
-    """The directory of each watched volume, by its path in the container."""
+    disks: HostDisks
+    volumes: dict[str, str]
+    """The name of each watched volume, by its path in the container."""
     outside: list[str]
     """The files that the container has written to its own layer, outside its data folders."""
     is_running: bool
 
-    async def arm_crash_point(self, point: CrashPoint, seed: str) -> CrashPointFile:
+    async def arm_crash_point(self, point: CrashPoint, seed: str) -> _ArmedCrashPoint:
         """Arrange for the container's program to be stopped at the file operation that ``point`` describes.
 
         Raises Unsupported.
         """
-        folders = {volume.name: path for path, volume in self.volumes.items()}
+        folders = {volume: path for path, volume in self.volumes.items()}
         wanted = CrashPointSpec(point.when, point.call, point.file, point.nth)
         try:
-            file = CrashPointFile(self.node_directory, folders, wanted, seed, point.within)
+            armed = _ArmedCrashPoint(
+                self.disks, self.disks.arm_crash_point(folders, wanted, seed, float(point.within))
+            )
         except OSError as error:
             raise Unsupported(f"the crash point cannot be written for {self.name}: {error}") from None
         try:
             await asyncio.sleep(fault_files.NOTICE_S)
         except asyncio.CancelledError:
-            file.close()
+            armed.close()
             raise
-        return file
+        return armed
 
     def cut_power(self, model: DiskModel) -> PowerFailureDataLoss:
         """Inject a power failure: at its next start, the container loses its unsynced writes."""
         losses = []
         for path, volume in self.volumes.items():
-            if (counters := status.read(volume)) is not None:
-                status.mark_power_cut(volume, model)
-                losses.append(_VolumeDataLoss(path, volume, counters))
+            if (counters := self.disks.cut_power(volume, model)) is not None:
+                losses.append(_VolumeDataLoss(path, self.disks, volume, counters))
         elsewhere, idle = _format_paths(self.outside, len(self.outside), OUTSIDE_MAX), ""
         if not any(loss.counters.writes for loss in losses):
             idle = f"{self.name} wrote nothing to {' or '.join(self.volumes)}"
@@ -70,12 +72,31 @@ class LiveDataFolderFaultInjector:
         )
 
 
+@dataclass(frozen=True, slots=True)
+class _ArmedCrashPoint:
+    """A crash point that is armed on a host."""
+
+    disks: HostDisks
+    number: int
+
+    def reached_crash_point(self) -> CrashPointSpec | None:
+        return self.disks.reached_crash_point(self.number)
+
+    def disarm(self) -> None:
+        self.disks.disarm_crash_point(self.number)
+
+    def close(self) -> None:
+        with suppress(HostUnreachable):  # the host removes it when the connection ends
+            self.disks.remove_crash_point(self.number)
+
+
 @dataclass(slots=True)
 class _VolumeDataLoss:
     """The data that a volume loses in a power failure, with its write counters at that moment."""
 
     path: str
-    volume: Path
+    disks: HostDisks
+    volume: str
     counters: status.FuseVolumeStatus
     _lost: status.LostChanges | None = None
 
@@ -84,7 +105,8 @@ class _VolumeDataLoss:
 
         They are known only once the container has restarted. Until then, return None.
         """
-        self._lost = self._lost or status.changes_lost_in_power_failure(self.volume, self.counters.mounts)
+        with suppress(HostUnreachable):  # that makes the run undecided (crash_logs.py)
+            self._lost = self._lost or self.disks.lost_changes(self.volume, self.counters.mounts)
         return self._lost
 
     def describe(self) -> str:

@@ -1,7 +1,4 @@
-"""Injects faults into the data folders of a live cluster, and finds out what a power failure did to them.
-
-It works through files in the nodes' directories (node/edge/keeper/disk/), even if a node does not respond.
-"""
+"""Injects faults into the data folders of a live cluster, and finds out what a power failure did to them."""
 
 from __future__ import annotations
 
@@ -9,13 +6,18 @@ import asyncio
 import json
 import time
 from collections.abc import Awaitable, Callable, Mapping
-from pathlib import Path, PurePosixPath
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import PurePosixPath
 from urllib.parse import quote
 
+from shoal.cluster.hosts.client import HostUnreachable
+from shoal.cluster.hosts.disks import HostDisks
+from shoal.cluster.hosts.host import Host
 from shoal.cluster.testbed.data_folders import LiveDataFolderFaultInjector
 from shoal.judge.verdict import Verdict
 from shoal.machine import timeouts
-from shoal.node.edge.keeper.disk import fault_files, status
+from shoal.node.edge.keeper.disk import fault_files
 from shoal.node.errors import Conflict, Unavailable
 from shoal.node.model.ext4 import DiskModel
 from shoal.node.model.mount import DATA_LABEL
@@ -28,22 +30,41 @@ ASK_S = 5.0
 _DELETED = 2
 
 
+@dataclass(eq=False, slots=True)
+class _InjectedFault:
+    """A disk fault on a host. If the host is lost, the run is undecided (crash_logs.py)."""
+
+    disks: HostDisks
+    number: int
+    over_at: float
+    """The monotonic time after which it holds no call any more."""
+    hits: int = 0
+    has_ended: bool = False
+
+    def affected_call_count(self) -> int:
+        if not self.has_ended:
+            with suppress(HostUnreachable):
+                self.hits = self.disks.affected_call_count(self.number)
+        return self.hits
+
+    def end_fault(self) -> None:
+        self.has_ended = True
+        with suppress(HostUnreachable):
+            self.hits = self.disks.end_fault(self.number)
+
+
 class LiveDiskFaultInjector:
-    """Injects faults into the data folders of the nodes in ``directories``.
+    """Injects faults into the data folders of ``hosts``.
 
     ``get(node, path)`` sends a GET request to a node's Engine API.
     """
 
-    def __init__(
-        self, directories: Mapping[str, Path], get: Callable[[str, str], Awaitable[Outcome]]
-    ) -> None:
-        self._directories, self._get = directories, get
-        self._containers: dict[str, dict[str, LiveDataFolderFaultInjector]] = {
-            node: {} for node in directories
-        }
-        self._faults: dict[fault_files.DiskFaultInjectionFile, str] = {}
-        """Maps the file of each injected fault to the id of its step."""
-        self._since_ns = dict.fromkeys(directories, time.time_ns())
+    def __init__(self, hosts: Mapping[str, Host], get: Callable[[str, str], Awaitable[Outcome]]) -> None:
+        self._hosts, self._get = hosts, get
+        self._containers: dict[str, dict[str, LiveDataFolderFaultInjector]] = {node: {} for node in hosts}
+        self._faults: dict[_InjectedFault, str] = {}
+        """Maps each injected fault to the id of its step."""
+        self._since_ns = dict.fromkeys(hosts, time.time_ns())
         """For each node, a Unix time: the FUSE servers that started after it are expected to be alive."""
         self._away: set[str] = set()
         self._deaths: dict[str, None] = {}
@@ -60,21 +81,17 @@ class LiveDiskFaultInjector:
         containers = self._containers[node]
         if not containers or (step.container and step.container not in containers):
             raise Unsupported(f"real programs on {step.container or node} notice no `disk` step: {ADVICE}")
-        volumes = (
-            [volume.name for volume in containers[step.container].volumes.values()] if step.container else []
-        )
-        now = time.time()
-        self._remove_faults(
-            [injected for injected in self._faults if injected.fault.until + injected.fault.delay_s < now]
-        )
-        fault = fault_files.DiskFault(volumes, now + step.lasts, float(step.delay), step.injected_errno)
+        volumes = list(containers[step.container].volumes.values()) if step.container else []
+        disks, now = self._hosts[node].disks, time.monotonic()
+        self._remove_faults([injected for injected in self._faults if injected.over_at < now])
         try:
-            file = fault_files.DiskFaultInjectionFile(self._directories[node], fault)
+            number = disks.inject_fault(volumes, float(step.lasts), float(step.delay), step.injected_errno)
         except OSError as error:
             raise Unsupported(f"the fault cannot be written for {node}: {error}") from None
-        self._faults[file] = step.id
+        fault = _InjectedFault(disks, number, time.monotonic() + step.lasts + step.delay)
+        self._faults[fault] = step.id
         await asyncio.sleep(fault_files.NOTICE_S)
-        return file.affected_call_count
+        return fault.affected_call_count
 
     async def folders_of_container(self, node: str, name: str) -> LiveDataFolderFaultInjector:
         """Return the data folders of a container that is about to crash. Raises Unsupported and NodeError."""
@@ -95,7 +112,7 @@ class LiveDiskFaultInjector:
             self._remove_faults(faults)
             await asyncio.sleep(fault_files.NOTICE_S)
 
-    def _remove_faults(self, faults: list[fault_files.DiskFaultInjectionFile]) -> None:
+    def _remove_faults(self, faults: list[_InjectedFault]) -> None:
         for fault in faults:
             fault.end_fault()
             del self._faults[fault]
@@ -121,8 +138,9 @@ class LiveDiskFaultInjector:
 
     def cut_power(self, node: str, model: DiskModel = "strict") -> dict[str, PowerFailureDataLoss]:
         """Simulate a power failure on a killed node's volumes, and return the data loss by container name."""
-        for volume in self._data_folder_volume_paths(node):
-            status.mark_power_cut(volume, model)
+        disks = self._hosts[node].disks
+        for volume in disks.watched_volumes():
+            disks.cut_power(volume, model)
         return {name: folders.cut_power(model) for name, folders in self._containers[node].items()}
 
     def collect_fuse_server_crashes(self) -> Verdict:
@@ -130,7 +148,7 @@ class LiveDiskFaultInjector:
 
         Return an undecided verdict if so, and otherwise a passing verdict.
         """
-        for node in self._directories:
+        for node in self._hosts:
             self._check_fuse_servers(node)
         new, self._taken = tuple(self._deaths)[self._taken :], len(self._deaths)
         return Verdict(undecided=new)
@@ -138,28 +156,16 @@ class LiveDiskFaultInjector:
     def _check_fuse_servers(self, node: str) -> None:
         if node in self._away:
             return
-        directory = self._directories[node]
-        for volume in self._data_folder_volume_paths(node):
-            server = status.read(volume)
-            if server is None or server.started_ns < self._since_ns[node]:
-                continue
-            if not (server.is_served and status.is_file_locked(directory / status.RELAY_LOCK)):
-                what = f"a process that serves the data folders of {node} has died"
-                self._deaths[f"{what}: see {directory / 'keeper.log'}"] = None
-
-    def _data_folder_volume_paths(self, node: str) -> list[Path]:
-        if not (self._directories[node] / status.RELAY_LOCK).exists():
-            return []
-        return [disk.parent for disk in self._directories[node].glob(f"volumes/*/{status.DISK}")]
+        with suppress(HostUnreachable):
+            if log := self._hosts[node].disks.log_of_dead_server(time.time_ns() - self._since_ns[node]):
+                self._deaths[f"a process that serves the data folders of {node} has died: see {log}"] = None
 
     async def _refresh_containers(self, node: str, *, with_files: bool = False) -> None:
         """Ask a node which of its containers have data folders, and cache the answer.
 
         Do nothing if the node is down or has no data folders.
         """
-        if node in self._away or not (
-            watched := {volume.name: volume for volume in self._data_folder_volume_paths(node)}
-        ):
+        if node in self._away or not (watched := self._hosts[node].disks.watched_volumes()):
             return
         containers = {}
         query = quote(json.dumps({"label": [DATA_LABEL]}))
@@ -169,7 +175,7 @@ class LiveDiskFaultInjector:
             return
         for container in json.loads(answer):
             mounts = {mount["Destination"]: mount.get("Name") for mount in container["Mounts"]}
-            volumes = {path: watched[name] for path, name in mounts.items() if name in watched}
+            volumes = {path: name for path, name in mounts.items() if name in watched}
             changes = (
                 await self._api_get_with_timeout(node, f"/containers/{container['Id']}/changes")
                 if with_files
@@ -186,7 +192,7 @@ class LiveDiskFaultInjector:
                     container["State"] not in ("created", "exited"),
                 )
                 containers[name] = LiveDataFolderFaultInjector(
-                    name, self._directories[node], volumes, outside, is_running
+                    name, self._hosts[node].disks, volumes, outside, is_running
                 )
         self._containers[node] = containers
 

@@ -8,40 +8,36 @@ node dies in any other way, the logs of its running containers have a gap.
 from __future__ import annotations
 
 import asyncio
-import fcntl
-import os
-import secrets
+import math
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
-from pathlib import Path
 
 import msgspec
 
 from shoal.cluster.connections import connect_node
-from shoal.cluster.processes import is_process_alive, is_stopped_by_signal
-from shoal.cluster.record import NodeEntry
-from shoal.node.config import NodeConfig
-from shoal.node.edge.telemetry.output_journal import (
+from shoal.cluster.hosts.client import HostUnreachable
+from shoal.cluster.hosts.host import Host
+from shoal.cluster.hosts.output import READ_BYTES_MAX
+from shoal.node.edge.telemetry.follower_files import (
     FILE_BYTES_MAX,
-    JOURNALS,
-    UNTIMED,
     Closed,
     Opened,
     Record,
     Resumed,
-    append,
 )
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.contact_events import Called, Labelled, Overflowed, Sought
-from shoal.node.model.output_events import Named, Wrote
+from shoal.node.model.output_events import Healthy, Named, Wrote
 from shoal.scenario.docker.commands import STARTING_S
 from shoal.scenario.worlds.transcript import ContainerLogGap, ContainerOutput, ContainerOutputCollector
 
 SYNC_S = 20.0
 """The timeout for a node to drain the pipes of its containers."""
+ORDER_S = 1e-7
+"""The least time between two records whose times were translated."""
 
 _decode = msgspec.json.Decoder(Record).decode
 
@@ -49,21 +45,15 @@ _decode = msgspec.json.Decoder(Record).decode
 class _ContainerOutputJournal:
     """Creates and reads the journal file to which one node appends the output of its containers.
 
-    Raises OSError if the file cannot be created.
+    Raises OSError or HostUnreachable if the file cannot be created.
     """
 
-    def __init__(
-        self, node: str, directory: Path, transcript: ContainerOutputCollector, *, is_timed: bool
-    ) -> None:
-        self._node, self._transcript = node, transcript
-        (directory / JOURNALS).mkdir(mode=0o700, exist_ok=True)
-        ending = ".jsonl" if is_timed else UNTIMED
-        self._path = directory / JOURNALS / f"{os.getpid()}-{secrets.token_hex(4)}{ending}"
-        unlocked = self._path.with_suffix(".new")  # a node deletes a journal that has no lock
-        self._descriptor = os.open(unlocked, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_EXCL, 0o600)
-        fcntl.flock(self._descriptor, fcntl.LOCK_SH)
-        self._file = unlocked.open("rb")
-        unlocked.rename(self._path)
+    def __init__(self, host: Host, transcript: ContainerOutputCollector, *, is_timed: bool) -> None:
+        self._host, self._node, self._transcript = host, host.config.name, transcript
+        host.output.open_journal(is_timed)
+        self.gap = ""
+        """Why the rest of the journal is missing."""
+        self._newest = -math.inf
         self._partial_line = b""
         self._resumed = 0.0
         self.was_opened = False
@@ -74,30 +64,47 @@ class _ContainerOutputJournal:
         self.ran_unwatched: set[str] = set()
         """The ids of the containers that ran before the node reported their contacts."""
 
-    @property
-    def is_deleted(self) -> bool:
-        """Whether the node has deleted its file of container output, which it does when writing fails."""
-        return os.fstat(self._descriptor).st_nlink == 0
-
-    def append_record(self, record: Closed | Resumed) -> None:
-        """Append a record to the node's output journal, for a frozen or dead node that cannot write it."""
-        with suppress(OSError):  # without the note, the log counts as incomplete, or its lines as late
-            append(self._descriptor, record)
-
     def read(self) -> None:
         """Read the new records of the node's journal file, and add them to the collected container output."""
-        for piece in self._file:
-            line, self._partial_line = self._partial_line + piece, b""
-            if not line.endswith(b"\n"):
-                self._partial_line = line
-                return
-            if line != b"\n":
-                try:
-                    self._apply_record(_decode(line))
-                except msgspec.MsgspecError:
-                    reason = f"a record in the journal of {self._node} is damaged"
-                    self._mark_output_lost(reason)
-                    self._transcript.contacts.gap = reason
+        try:
+            has_more = True
+            while has_more:
+                data = self._host.output.read_journal()
+                has_more = len(data) == READ_BYTES_MAX
+                *lines, self._partial_line = (self._partial_line + data).split(b"\n")
+                for line in filter(None, lines):
+                    self._apply_line(line)
+            if self._host.output.is_journal_deleted():
+                self.gap = (
+                    f"the disk of {self._node} is full, or its journal has reached {FILE_BYTES_MAX >> 30} GiB"
+                )
+        except HostUnreachable as error:
+            self.gap = str(error)
+
+    def _apply_line(self, line: bytes) -> None:
+        try:
+            self._apply_record(self._on_own_clock(_decode(line)))
+        except msgspec.MsgspecError:
+            reason = f"a record in the journal of {self._node} is damaged"
+            self._mark_output_lost(reason)
+            self._transcript.contacts.gap = reason
+
+    def _on_own_clock(self, record: Record) -> Record:
+        """Give a record the latest time that it can have on this machine, and keep the node's order.
+
+        A line counts as that much later than its earliest time, so the judge allows for the clock's error.
+        """
+        if isinstance(record, Opened | Named | Healthy | Overflowed):
+            return record
+        earliest, latest = self._host.clock.bounds(record.at)
+        if latest == earliest == record.at:
+            return record
+        if isinstance(record, Resumed):
+            return Resumed(earliest)
+        self._newest = max(self._newest + ORDER_S, latest)
+        if isinstance(record, Wrote):
+            record = msgspec.structs.replace(record, late_s=record.late_s + self._newest - earliest)
+        return msgspec.structs.replace(record, at=self._newest)
 
     def _apply_record(self, record: Record) -> None:
         node, transcript = self._node, self._transcript
@@ -127,23 +134,12 @@ class _ContainerOutputJournal:
     def _mark_output_lost(self, reason: str) -> None:
         self._transcript.record_gap(self._transcript.running_container_ids(self._node), reason)
 
-    def close(self) -> None:
-        """Delete the file of container output, which tells the node to stop saving that output."""
-        self._path.unlink(missing_ok=True)
-        self._file.close()
-        os.close(self._descriptor)
-
 
 class LiveOutputCollector:
-    """Collects the stdout and stderr of the containers on all nodes of a live cluster.
+    """Collects the stdout and stderr of the containers on all nodes of a live cluster."""
 
-    The callback ``entry`` takes a node's name and returns its current NodeEntry.
-    """
-
-    def __init__(
-        self, configs: Mapping[str, NodeConfig], entry: Callable[[str], NodeEntry], *, is_timed: bool = True
-    ) -> None:
-        self._configs, self._entry, self._is_timed = configs, entry, is_timed
+    def __init__(self, hosts: Mapping[str, Host], *, is_timed: bool = True) -> None:
+        self._hosts, self._is_timed = hosts, is_timed
         self._transcript = ContainerOutputCollector(STARTING_S)
         self._journals: dict[str, _ContainerOutputJournal] = {}
         self._unfollowed: list[ContainerLogGap] = []
@@ -153,19 +149,20 @@ class LiveOutputCollector:
 
         A node that is down opens its file when it starts.
         """
-        for node, config in self._configs.items():
+        for node, host in self._hosts.items():
             try:
                 self._journals[node] = _ContainerOutputJournal(
-                    node, config.directory, self._transcript, is_timed=self._is_timed
+                    host, self._transcript, is_timed=self._is_timed
                 )
-            except OSError as error:
+            except (OSError, HostUnreachable) as error:
                 self._unfollowed.append(ContainerLogGap("", f"{node} can have no output journal: {error}"))
         await asyncio.gather(*map(self._flush_output, self._journals))
 
     def close(self) -> None:
         """Stop collecting container output, and delete the nodes' journal files."""
         while self._journals:
-            self._journals.popitem()[1].close()
+            with suppress(HostUnreachable):  # it does so itself when the connection ends
+                self._hosts[self._journals.popitem()[0]].output.close()
 
     def needs_draining(self, node: str) -> bool:
         """Return whether the pipes of a node's containers may hold output that the node has not saved yet."""
@@ -182,13 +179,15 @@ class LiveOutputCollector:
         """Record that the containers of a node are about to be resumed."""
         if (journal := self._journals.get(node)) is not None and journal.is_held:
             journal.is_held = False
-            journal.append_record(Resumed(time.monotonic()))
+            with suppress(HostUnreachable):  # the next read reports the gap
+                self._hosts[node].output.record_resumption()
 
     def record_node_killed(self, node: str) -> None:
         """Mark a killed node's container output as complete, provided the node saved all of it beforehand."""
         if (journal := self._journals.get(node)) is not None and journal.is_held:
             journal.is_held = False
-            journal.append_record(Closed(time.monotonic()))
+            with suppress(HostUnreachable):
+                self._hosts[node].output.record_kill()
 
     async def read(
         self,
@@ -237,10 +236,8 @@ class LiveOutputCollector:
         ``failure`` is the error from flushing the node's output, or None if the flush succeeded.
         """
         journal = self._journals[node]
-        if journal.is_deleted:
-            yield ContainerLogGap(
-                "", f"the disk of {node} is full, or its journal has reached {FILE_BYTES_MAX >> 30} GiB"
-            )
+        if journal.gap:
+            yield ContainerLogGap("", journal.gap)
         elif failure is not None and not journal.was_opened and self._is_node_running(node):
             yield failure
         elif failure is not None and not journal.is_held:
@@ -252,8 +249,7 @@ class LiveOutputCollector:
             )
 
     def _is_node_running(self, node: str) -> bool:
-        process = self._entry(node).process
-        return process is not None and is_process_alive(process) and not is_stopped_by_signal(process)
+        return self._hosts[node].state() in ("starting", "ready")
 
     async def _flush_output(self, node: str) -> ContainerLogGap | None:
         """Ask a node to save its containers' pending output.
@@ -263,7 +259,7 @@ class LiveOutputCollector:
         if not self._is_node_running(node):
             return ContainerLogGap("", f"{node} ended or was frozen before it had read all of it")
         try:
-            async with connect_node(self._configs[node], SYNC_S) as client:
+            async with connect_node(self._hosts[node].config, SYNC_S) as client:
                 await client.flush_container_output()
         except (NodeUnreachable, NodeError) as error:
             return ContainerLogGap("", f"{node} does not hand over the output of its containers: {error}")

@@ -10,9 +10,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Protocol
 
+from shoal.cluster.hosts.host import Host
 from shoal.node.datapath.drops import DropReason
 from shoal.node.datapath.hop import ObservationPoint, ObservedFrameHop
 from shoal.node.edge.grpc.client import NodeClient
@@ -31,6 +32,10 @@ FrameHandler = Callable[[CapturedFrames], None]
 
 class NodeClientProvider(Protocol):
     """The part of a live testbed that packet capturing needs: its nodes, their gRPC clients and its clock."""
+
+    @property
+    def hosts(self) -> Mapping[str, Host]:
+        """The host of each node."""
 
     def node_names(self) -> tuple[str, ...]:
         """Return the names of all nodes, whether they can answer or not."""
@@ -66,7 +71,8 @@ class ClusterPacketMonitor:
 
         def report_frames_to_observer(caught: CapturedFrames) -> None:
             nonlocal left_out
-            for at, point, _, frame in deque(caught.iter_frames(), maxlen=KEPT):
+            for host_time, point, _, frame in deque(caught.iter_frames(), maxlen=KEPT):
+                at = self._hosts.hosts[node].clock.latest(host_time)
                 observer.on_frame_hop_reported_late(
                     node, frame_to_hop(at, point, frame), self._hosts.seconds_since_scenario_start(at)
                 )

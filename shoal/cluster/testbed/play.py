@@ -15,6 +15,7 @@ from shoal.cluster.testbed.images.wanted import wanted_images
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.refusals import (
     check_cluster_fits_scenario,
+    check_machines_fit_scenario,
     check_scenario_is_playable,
     refuse_local_commands,
 )
@@ -140,7 +141,7 @@ async def play_on_testbed(
 
     ``model`` is the parsed Compose configuration. Without it, the Compose files are read.
     """
-    start, notes = None, []
+    project, start, notes = None, None, []
     if scenario.compose:
         output = ComposeProgressLogger(log)
         project = DeployableComposeProject.from_compose_model(
@@ -153,5 +154,6 @@ async def play_on_testbed(
             project.add_networks_and_client_container(scenario),
             running.build_and_start_services,
         )
+    check_machines_fit_scenario(testbed.hosts, scenario, project)
     result = await timeline(scenario).play(project=start)
     return replace(result, notes=(*notes, *result.notes))

@@ -3,14 +3,20 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Iterator, Mapping
 
 from shoal.advice.suggestions import suggested_command
-from shoal.cluster.processes import is_process_alive, is_stopped_by_signal
+from shoal.cluster.hosts.host import Host
 from shoal.cluster.record import require_running_cluster
+from shoal.cluster.supervisor_client import foreign_store_message
+from shoal.node.containers.host_paths import describe_missing_mount, is_emulated_host_path
 from shoal.node.edge.keeper.disk.requests import check_fuse_device
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.schema import model
+from shoal.scenario.schema.containers import ScenarioContainer
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import CLOCK_ADVICE
+from shoal.scenario.schema.programs import all_programs
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 from shoal.scenario.validation import data_folders
 from shoal.scenario.validation.needs import EngineFeature, unmet_engine_requirements
@@ -57,9 +63,12 @@ def refuse_local_commands(scenario: model.Scenario) -> None:
 
 def check_cluster_fits_scenario(scenario: model.Scenario, cluster: str) -> None:
     """Raise Unsupported if the running cluster named ``cluster`` cannot play the scenario."""
-    entries = require_running_cluster(cluster).nodes
+    running = require_running_cluster(cluster)
+    entries = running.nodes
     for step in scenario.timeline:
-        if isinstance(step, StoreMemberLostStep) and require_running_cluster(cluster).etcd_members < 2:
+        if isinstance(step, StoreMemberLostStep) and running.is_remote:
+            raise _unplayable_error(foreign_store_message(running))
+        if isinstance(step, StoreMemberLostStep) and running.etcd_members < 2:
             raise _unplayable_error(
                 "the store of this cluster has one member. Without --name, Shoal starts a cluster with three"
             )
@@ -81,18 +90,56 @@ def check_cluster_fits_scenario(scenario: model.Scenario, cluster: str) -> None:
         raise _unplayable_error(
             f'it needs {scenario.nodes} nodes, but cluster "{cluster}" has {len(entries)}'
         )
+    names = [entry.config.name for entry in entries]
+    for number in range(1, scenario.nodes + 1):
+        if f"node-{number}" not in names:
+            raise _unplayable_error(
+                f'it needs a host named node-{number}, but cluster "{cluster}" has {", ".join(names)}'
+            )
     for entry in entries:
-        name = entry.config.name
-        if entry.state == "elsewhere":
-            raise _unplayable_error("its nodes run on other machines")
-        if not is_process_alive(entry.process):
-            raise _unplayable_error(
-                f'{name} is not running: start it with "{suggested_command(f"restart {name}", cluster)}"'
-            )
-        if entry.process is not None and is_stopped_by_signal(entry.process):
-            raise _unplayable_error(
-                f'{name} is frozen: resume it with "{suggested_command(f"resume {name}", cluster)}"'
-            )
+        if reason := entry.why_not_running() or entry.no_access:
+            raise _unplayable_error(reason)
+
+
+def check_machines_fit_scenario(
+    hosts: Mapping[str, Host], scenario: model.Scenario, project: DeployableComposeProject | None
+) -> None:
+    """Raise Unsupported if the machine of a host lacks a file or device that the scenario needs there."""
+    remote = {node: host for node, host in hosts.items() if host.connections is not None}
+    if not remote:
+        return
+    if project is not None and (shared := sorted(project.shared_volumes())):
+        raise _unplayable_error(
+            f"hosts on different machines cannot share the volume {shared[0]}: "
+            "put its services on one host with `place`, or leave out --name"
+        )
+    for node, host in remote.items():
+        for path in _mounted_paths(scenario, project, node):
+            if path and not is_emulated_host_path(path) and not host.machine.has_path(path):
+                raise _unplayable_error(describe_missing_mount(node, path))
+        if data_folders.has_data_folders(scenario):
+            try:
+                host.machine.check_fuse_device()
+            except OSError as error:
+                raise _unplayable_error(f"on {node}, {error}") from None
+
+
+def _mounted_paths(
+    scenario: model.Scenario, project: DeployableComposeProject | None, node: str
+) -> Iterator[str]:
+    """Yield the paths that containers of a scenario may mount on a node, and "" for those without any."""
+    for _, program in all_programs(scenario):
+        if not isinstance(program, ScenarioContainer) or program.on == node:
+            yield program.files
+    if project is None:
+        return
+    for name, service in project.services_in_dependency_order.items():
+        if node in project.hosts_of(name):
+            yield from (mount["source"] for mount in service.get("volumes", ()) if mount["type"] == "bind")
+            for kind in ("secrets", "configs"):
+                yield from (
+                    project.model[kind][used["source"]].get("file", "") for used in service.get(kind, ())
+                )
 
 
 def _unplayable_error(reason: str) -> Unsupported:

@@ -14,24 +14,22 @@ from functools import partial
 from types import TracebackType
 from typing import TypeVar
 
-from shoal.cluster import lifecycle
 from shoal.cluster.connections import connect_store
 from shoal.cluster.engine_client import TIMED_OUT, EngineApiError, EngineClient
-from shoal.cluster.live import idle_nodes, node_processes
+from shoal.cluster.hosts.host import freeze_together, open_hosts
+from shoal.cluster.live import idle_nodes
 from shoal.cluster.record import (
     ClusterError,
     ClusterTimedOut,
-    NodeEntry,
     require_live_cluster,
-    require_running_cluster,
 )
 from shoal.cluster.testbed import attached, store_members
-from shoal.cluster.testbed.call_follower import CallFollower
+from shoal.cluster.testbed.call_follower import follow_calls_without_log
 from shoal.cluster.testbed.crash_logs import NodeCrashLogScanner
 from shoal.cluster.testbed.disks import LiveDiskFaultInjector
 from shoal.cluster.testbed.injected_faults import NodeFaultTracker
 from shoal.cluster.testbed.interrupts import await_uninterrupted
-from shoal.cluster.testbed.node_clients import connect, is_up, wait_until_node_answers
+from shoal.cluster.testbed.node_clients import connect, wait_until_node_answers
 from shoal.cluster.testbed.output_follower import LiveOutputCollector
 from shoal.cluster.testbed.packet_observers import ClusterPacketMonitor
 from shoal.cluster.testbed.snapshots import ClusterStateReader
@@ -95,7 +93,8 @@ class LiveTestbed:
         cluster = require_live_cluster(name, "real time")
         self._cluster = cluster.name
         self.configs = {entry.config.name: entry.config for entry in cluster.nodes}
-        self._clients = {node: connect(cluster.name, config) for node, config in self.configs.items()}
+        self.hosts = open_hosts(cluster)
+        self._clients = {node: connect(host) for node, host in self.hosts.items()}
         self._retired: list[NodeClient] = []
         self._killed: dict[str, None] = {}
         self._paused: dict[str, None] = {}
@@ -103,12 +102,11 @@ class LiveTestbed:
         self._unfinished: list[str] = []
         """The nodes killed with unfinished syncs, until ``collect_new_node_crashes`` reports them."""
         self._lost_members = False
-        self.is_node_idle = idle_nodes.IdleNodeCheck(self.read_node_entry)
+        self.is_node_idle = idle_nodes.IdleNodeCheck(cluster)
         self._one_by_one = ThreadPoolExecutor(max_workers=1)
-        self._output = LiveOutputCollector(self.configs, self.read_node_entry, is_timed=times_output)
-        folders = {node: config.directory for node, config in self.configs.items()}
+        self._output = LiveOutputCollector(self.hosts, is_timed=times_output)
         self._disks = LiveDiskFaultInjector(
-            folders, lambda node, path: self._send_api_request(node, "GET", path, None)
+            self.hosts, lambda node, path: self._send_api_request(node, "GET", path, None)
         )
         self._start = time.monotonic()
         self._store = connect_store(cluster) if cluster.etcd_endpoints else None
@@ -118,9 +116,9 @@ class LiveTestbed:
             for node, config in self.configs.items()
         }
         self._threads = ThreadPoolExecutor(REQUESTS_MAX)
-        self.crash_logs = NodeCrashLogScanner(cluster, is_new=is_new)
+        self.crash_logs = NodeCrashLogScanner(cluster, is_new=is_new, hosts=self.hosts)
         self._keeps, self._follows, self._observes = keeps, follows, observes
-        self._observers, self._calls = ClusterPacketMonitor(self), CallFollower(self, None)
+        self._observers, self._follows_calls = ClusterPacketMonitor(self), False
         self._changes = UndoableApiClient(self._send_api_request)
         self.project = ""
         """The Compose project whose new containers belong to this run."""
@@ -171,11 +169,7 @@ class LiveTestbed:
                 yield node, client
 
     def _new_fault_tracker(self, node: str) -> NodeFaultTracker:
-        return NodeFaultTracker(node, self._clients[node], lambda: self.read_node_entry(node).is_alive)
-
-    def read_node_entry(self, node: str) -> NodeEntry:
-        """Return a node's config, process and state, freshly read from the cluster's file cluster.json."""
-        return require_running_cluster(self._cluster).node_by_name(node)
+        return NodeFaultTracker(node, self._clients[node], lambda: self.hosts[node].state() != "dead")
 
     # -- lifecycle --------------------------------------------------------------------------------
 
@@ -184,15 +178,14 @@ class LiveTestbed:
         await self._freeze_and_drain_output(node)
         self._killed[node] = None
         self._paused.pop(node, None)
-        await self._run_serially_in_thread(
-            lambda: node_processes.kill(self.read_node_entry(node), partial(self._unfinished.append, node))
-        )
+        if await self._run_serially_in_thread(self.hosts[node].power.kill) == "killed during a sync":
+            self._unfinished.append(node)
         self._output.record_node_killed(node)
 
     async def freeze_nodes_simultaneously(self, nodes: Sequence[str]) -> None:
         await self._freeze_and_drain_output(*nodes)
         self._paused |= dict.fromkeys(nodes)
-        await self._run_serially_in_thread(lambda: node_processes.freeze(*map(self.read_node_entry, nodes)))
+        await self._run_serially_in_thread(lambda: freeze_together([self.hosts[node] for node in nodes]))
 
     async def start(self, node: str) -> None:
         """Start or restart a node, and wait until it answers. Raises Unavailable."""
@@ -200,13 +193,13 @@ class LiveTestbed:
         since_ns = time.time_ns()
         self._output.record_node_resumed(node)  # a frozen node is resumed, to shut down gracefully
         try:
-            await self._run_serially_in_thread(lambda: lifecycle.restart(self._cluster, node))
+            await self._run_serially_in_thread(self.hosts[node].power.restart)
         except ClusterError as error:
             raise (TimedOut if isinstance(error, ClusterTimedOut) else Unavailable)(str(error)) from None
         self._killed.pop(node, None)
         self._paused.pop(node, None)
         self._retired.append(self._clients[node])  # a call may still be using it
-        self._clients[node] = connect(self._cluster, self.configs[node])
+        self._clients[node] = connect(self.hosts[node])
         self._faults[node] = self._new_fault_tracker(node)
         await wait_until_node_answers(node, self._clients[node])
         self._disks.mark_node_up(node, since_ns=since_ns)
@@ -227,7 +220,7 @@ class LiveTestbed:
             self._disks.mark_node_up(node)
         self._output.record_node_resumed(node)
         self._paused.pop(node, None)
-        await self._run_serially_in_thread(lambda: node_processes.resume(self.read_node_entry(node)))
+        await self._run_serially_in_thread(self.hosts[node].power.resume)
         await self._faults[node].heal_marked_faults()
 
     async def _freeze_and_drain_output(self, *nodes: str) -> None:
@@ -236,13 +229,11 @@ class LiveTestbed:
             return
         try:
             await self._run_serially_in_thread(
-                lambda: node_processes.freeze_programs(*map(self.read_node_entry, held))
+                lambda: freeze_together([self.hosts[node] for node in held], programs_only=True)
             )
             await asyncio.gather(*map(self._output.drain_pipes, held))
         except asyncio.CancelledError:
-            await self._run_serially_in_thread(
-                lambda: [node_processes.resume(self.read_node_entry(node)) for node in held]
-            )
+            await self._run_serially_in_thread(lambda: [self.hosts[node].power.resume() for node in held])
             raise
 
     async def _run_serially_in_thread(self, work: Callable[[], Result]) -> Result:
@@ -355,7 +346,7 @@ class LiveTestbed:
         try:
             return await asyncio.get_running_loop().run_in_executor(self._threads, ask)
         except EngineApiError as error:
-            is_late = error.status == TIMED_OUT and is_up(self._cluster, node)
+            is_late = error.status == TIMED_OUT and self.hosts[node].is_up()
             if is_late:
                 self.crash_logs.troubles[f"{node} has not answered in time: {timeouts.REMEDY}"] = None
             return Outcome(-1, str(error), is_unsent=isinstance(error, CommandNotStarted), is_late=is_late)
@@ -378,7 +369,9 @@ class LiveTestbed:
         return crashes + self._disks.collect_fuse_server_crashes() + unfinished
 
     async def follow_calls(self) -> None:
-        await self._calls.start()
+        if not self._follows_calls:
+            self._follows_calls = True
+            await follow_calls_without_log(self)
 
     def register_observer(self, observer: TestbedObserver, *, closely: bool) -> None:
         """Start passing captured packets to ``observer``, if ``closely`` is true and capturing is enabled.
@@ -416,7 +409,6 @@ class LiveTestbed:
         try:
             self._output.close()
             await self._observers.close()
-            await self._calls.close()
             steps = (self.undo_all_faults, *self.undo_first, self._changes.undo_all_changes)
             problems = [] if self._keeps else [problem for step in steps for problem in await step()]
             await wait_until_nodes_catch_up(self.take_swarm_snapshot)

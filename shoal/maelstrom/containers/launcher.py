@@ -51,7 +51,8 @@ def running_hosts_of_cluster(cluster: str) -> tuple[str, ...]:
     found = require_live_cluster(cluster, "real containers")
     if found.is_remote:
         raise ClusterError(
-            f'cluster "{cluster}" runs on other machines: start one here, and choose it with --name'
+            f'cluster "{cluster}" runs on other machines, which cannot mount the sockets of this run: '
+            "start a cluster here, and choose it with --name"
         )
     hosts = tuple(entry.config.name for entry in found.nodes if entry.is_alive and not entry.is_paused)
     if not hosts:

@@ -8,7 +8,7 @@ const LINES = 5;
 const DURATIONS = [5, 20, 60, 300].map((seconds) => [seconds, `${seconds} s`]);
 
 function terminalButton(page, host, container, then) {
-  if (!page.canAct || page.about.is_remote) return nothing;
+  if (!page.canAct) return nothing;
   return html`<div class="action"><button @click=${() => page.openTerminal(host, container)}>Terminal</button>
     ${command(page, `eval "$(${page.shoal(`env ${host}`)})"${then}`)}</div>`;
 }
@@ -24,7 +24,7 @@ function chaos(page, { name, state }, hosts) {
     ${action(page, "Cut", `chaos partition ${name} ${peer && `${peer} `}${duration}`)}
     ${action(page, "Delay", `chaos delay 200ms ${scope}`)}
     ${action(page, "Lose", `chaos loss 30% ${scope}`)}
-    ${page.about.is_remote || peer ? nothing : [
+    ${peer ? nothing : [
       action(page, "Freeze", `pause ${name} ${duration}`),
       action(page, "Kill", `kill ${name} ${duration}`),
       action(page, "Restart", `restart ${name}`),
@@ -79,7 +79,7 @@ function ofPacket(page, { at, value }) {
 
 function help(page, isEmpty) {
   return ["What you can do", html`<ul class="help">
-    ${page.canAct && isEmpty && !page.about.is_remote ? html`<li>No container runs yet. Select a host, press Terminal, and type ${command(page, "docker run -d nginx")}</li>` : nothing}
+    ${page.canAct && isEmpty ? html`<li>No container runs yet. Select a host, press Terminal, and type ${command(page, "docker run -d nginx")}</li>` : nothing}
     ${page.canAct ? html`<li>Drag from one host to another, to cut, delay or lose their packets.</li><li>Select a host to freeze or kill it, or for a terminal.</li>` : nothing}
     <li>Select a network to watch its packets, and a packet to see its headers.</li>
     <li>Drag the timeline back to see how it was.</li>

@@ -72,7 +72,7 @@ async def with_a_cut(
     monkeypatch.setattr(node_processes, "resume", lambda _: True)
     async with serving(address, port, GrpcControlTransport(clock), faults):
         hosts = connected(Cluster(name="c", directory=folder, block=0, swarm=False, nodes=[entry]))
-        monkeypatch.setattr(hosts, "read_node_entry", lambda _: entry)
+        monkeypatch.setattr(hosts.hosts["node-1"].power, "read_entry", lambda: entry)
         await hosts.inject_fault(
             "node-1", FaultInjectionRequest(Partition(), Scope(("node-2",)), 60.0, id="cut")
         )
@@ -123,7 +123,7 @@ async def test_a_node_that_is_being_frozen_is_resumed_afterwards(
         done.append("frozen")
         return True
 
-    monkeypatch.setattr(hosts, "read_node_entry", lambda _: entry)
+    monkeypatch.setattr(hosts.hosts["node-1"].power, "read_entry", lambda: entry)
     monkeypatch.setattr(node_processes, "freeze", freeze)
     monkeypatch.setattr(node_processes, "resume", lambda _: done.append("resumed"))
     pausing = asyncio.create_task(hosts.pause_node("node-1"))

@@ -1,0 +1,19 @@
+"""Checks whether the machine of a host has what a scenario needs."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+
+class HostMachine:
+    """The files and devices of the machine that runs a host."""
+
+    def has_path(self, path: str) -> bool:
+        """Return whether a file or folder exists."""
+        return Path(path).exists()
+
+    def check_fuse_device(self) -> None:
+        """Raise OSError, with advice, if the machine cannot have data folders."""
+        from shoal.node.edge.keeper.disk.requests import check_fuse_device  # slow to import
+
+        check_fuse_device()

@@ -1,0 +1,68 @@
+"""Opens the operator ports of a local cluster, and starts their server when somebody first connects.
+
+Most clusters are only used from their own machine, and so never pay for the server (hosts/server.py).
+"""
+
+from __future__ import annotations
+
+import selectors
+import socket
+import subprocess
+import sys
+
+from shoal.cluster.record import Cluster
+from shoal.node.config import NodeConfig
+
+
+def listen_for_operators(config: NodeConfig) -> socket.socket | None:
+    """Open a node's operator port. If it is taken, say so on stderr: the node can run without it."""
+    try:
+        return socket.create_server((config.listens_at, config.operator_port))
+    except OSError as error:
+        print(
+            f"{config.name} cannot be operated from other machines: {error.strerror}. "
+            "Give it another operator_port",
+            file=sys.stderr,
+            flush=True,
+        )
+        return None
+
+
+class OperatorPorts:
+    """The listening operator ports of a cluster's nodes, driven by the supervisor's selector."""
+
+    def __init__(self, cluster: Cluster, selector: selectors.BaseSelector) -> None:
+        self._cluster, self._selector = cluster, selector
+        self._listening: dict[str, socket.socket] = {}
+        self._server: subprocess.Popen[bytes] | None = None
+
+    def open(self) -> None:
+        """Begin to listen."""
+        for config in (entry.config for entry in self._cluster.nodes):
+            if config.operator_address and (listening := listen_for_operators(config)):
+                self._listening[config.name] = listening
+                self._selector.register(listening, selectors.EVENT_READ, self._start_server)
+
+    def _start_server(self) -> None:
+        if self._server is not None:
+            return  # another port was ready in the same round of the selector
+        descriptors = {node: listening.fileno() for node, listening in self._listening.items()}
+        arguments = [f"{node}={descriptor}" for node, descriptor in descriptors.items()]
+        self._server = subprocess.Popen(  # noqa: S603 - our own module, and checked names
+            [sys.executable, "-P", "-m", "shoal.cluster.hosts.server", self._cluster.name, *arguments],
+            pass_fds=tuple(descriptors.values()),
+        )
+        for listening in self._listening.values():
+            self._selector.unregister(listening)
+        self.close()
+
+    def close(self) -> None:
+        """Close this process's copies of the sockets."""
+        while self._listening:
+            self._listening.popitem()[1].close()
+
+    def kill_server(self) -> None:
+        """Kill the server, if it was started."""
+        if self._server is not None:
+            self._server.kill()
+            self._server.wait()
