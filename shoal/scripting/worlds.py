@@ -191,13 +191,15 @@ def _yield_swarm_then_check_verdict(
         session.runner.run(session.run.tasks.close())
     reasons = tolerated.undecided if tolerated is not None else ()
     idle = [f"the fault {text}" for text in whole.undecided if text not in needed.undecided]
-    for text in (*idle[:1], *reasons):
+    for text in reasons:
         warnings.warn(text, stacklevel=1)
     if swarm.is_simulated:  # the script has seen these commands fail, and has not objected
         for gap in session.testbed.limitation_messages():
             warn_of_stub_program(gap)
             reasons += (gap,)
     Verdict(needed.findings, tuple(reason for reason in needed.undecided if reason not in reasons)).require()
+    if idle:
+        warnings.warn(idle[0], stacklevel=1)
     if successful_exit is not None:
         raise successful_exit
 

@@ -103,7 +103,7 @@ def test_a_host_that_joins_later_is_killed_and_restarted(third, docker_at, tmp_p
 
 def test_a_machine_that_vanishes_makes_a_run_undecided(third):
     def run():
-        with api.live(FAR) as swarm:
+        with api.live(FAR, recovery=1) as swarm:
             third.kill()
             swarm.sleep(1)
 
@@ -117,11 +117,11 @@ title: Last words
 nodes: 2
 containers:
   talker: {on: node-2, image: alpine, command: [sh, -c, "echo forbidden; sleep 999"]}
-judge: [{never: forbidden}]
+judge: [{printed: forbidden, at_most: 0}]
 timeline: [{at: 1s, do: kill, node: node-2}]
 """)
     result = play(load(tmp_path / "run.yaml"), FAR)
-    assert "forbidden" in result.failures[0].message
+    assert "forbidden" in str(result.verdict.findings)
     assert entry_of("node-2").current_state == "ready"
 
 

@@ -136,8 +136,8 @@ async def test_a_client_is_told_why_there_is_no_engine(directory):
 
 
 async def test_silent_clients_are_limited_in_number_and_time(directory, monkeypatch):
-    monkeypatch.setattr(relay, "CONNECTIONS_MAX", 1)
-    monkeypatch.setattr(relay, "HANDSHAKE_S", 0.5)
+    monkeypatch.setattr("shoal.cluster.hosts.relay.CONNECTIONS_MAX", 1)
+    monkeypatch.setattr("shoal.cluster.hosts.relay.HANDSHAKE_S", 0.5)
     async with engine(directory, Upstream()) as port, asyncio.timeout(TIMEOUT_S):
         (first, first_writer), (second, second_writer) = [
             await asyncio.open_connection("127.0.0.1", port) for _ in range(2)
