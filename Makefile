@@ -66,7 +66,7 @@ fresh: dev ## run the README's commands on a minimal Debian 13, as root; on 12, 
 stock: dev ## test on an emulated Debian with systemd and Debian's kernels, as root; only a part: make stock ONLY=limits
 	@$(PYTHON_HERE) -m tests.tools.stock $(ONLY)
 
-compose-test: dev ## test deploy/ on real Docker engines, as root; only a part: make compose-test ONLY=stack
+compose-test: dev ## test compose.yaml and deploy/ on real Docker engines, as root; only a part: make compose-test ONLY=cluster; measure: ONLY=figures; try by hand: ONLY=shell
 	@$(PYTHON_HERE) -m tests.tools.compose $(ONLY)
 
 explore: dev ## plant bugs, and check that the invariants find them; one: make explore ONLY=reply-lost; programs of users: make explore PROGRAMS=pysyncobj SEEDS=1-1000; solutions of labs: make explore LABS=all SEEDS=1000; verdicts on a store with known mistakes: make explore VERDICTS=10000; network faults against their model: make explore FAULTS=300 PATHS=fast-path; branches against runs from boot: make explore BRANCHES=100; published bugs of real systems: make explore BUGS=all BUDGET=15m; `shoal try` on published bugs of libraries: make explore YARDSTICK=all

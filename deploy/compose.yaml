@@ -1,6 +1,7 @@
-# Runs a swarm of emulated Docker hosts, each in its own container (docs/run-in-docker.md):
+# A variant without certificates, whose hosts run only stub programs (docs/run-in-docker.md). For real programs,
+# scenarios and labs, use compose.yaml in the root of the clone.
 #
-#   docker compose up --detach --wait --scale node=5
+#   NODES=5 docker compose up --wait
 #
 #      your machine ---- 127.0.0.1:PORT ---- 2375 of each node: its Engine API        (network access)
 #
@@ -36,7 +37,7 @@ x-etcd: &etcd
     test: [CMD, etcdctl, endpoint, health]
     interval: 10s
     timeout: 5s
-    start_period: 30s
+    start_period: 300s
     start_interval: 1s
 
 services:
@@ -45,8 +46,9 @@ services:
     build:
       context: ..
       dockerfile: deploy/Dockerfile
+      target: stubs
       args:
-        BASE: ${BASE:-python:3.13-slim}
+        BASE: ${BASE:-${DEBIAN_IMAGE:-debian:13-slim}}
     scale: ${NODES:-3}
     networks: [access, underlay]
     ports: ["127.0.0.1::2375"] # everybody who reaches this port controls this emulated host, but nothing else
@@ -75,7 +77,7 @@ services:
       test: [CMD, python3, -c, "import urllib.request as r; r.urlopen('http://127.0.0.1:2375/_ping', timeout=4)"]
       interval: 10s
       timeout: 5s
-      start_period: 30s
+      start_period: 300s
       start_interval: 1s
 
   web: # the live page; `docker compose logs web` has its address
@@ -98,7 +100,7 @@ services:
       test: [CMD, python3, -c, "import socket; socket.create_connection(('127.0.0.1', ${WEB_PORT:-8800}))"]
       interval: 10s
       timeout: 5s
-      start_period: 30s
+      start_period: 300s
       start_interval: 1s
 
   etcd-1:
@@ -142,7 +144,7 @@ services:
       test: [CMD, mosquitto_sub, -E, -t, health]
       interval: 10s
       timeout: 5s
-      start_period: 30s
+      start_period: 300s
       start_interval: 1s
 
 networks:

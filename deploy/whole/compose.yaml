@@ -1,4 +1,4 @@
-# Runs a whole Shoal in one container: real programs, faults, scenarios and labs (docs/run-in-docker.md).
+# A variant of compose.yaml in the root of the clone: its console alone, with the hosts inside (docs/run-in-docker.md).
 #
 #   docker compose up --detach --wait
 #   docker compose exec shoal bash
@@ -16,9 +16,11 @@ services:
     image: shoal-whole:${USER_ID:-1000}-${GROUP_ID:-1000}
     build:
       context: ../..
-      dockerfile: deploy/whole/Dockerfile
+      dockerfile: deploy/Dockerfile
+      target: shoal
       args:
         BASE: ${DEBIAN_IMAGE:-debian:13-slim}
+        APT_PACKAGES: ${APT_PACKAGES:-}
         USER_ID: ${USER_ID:-1000} # on Linux, the owner of your folder
         GROUP_ID: ${GROUP_ID:-1000}
     pull_policy: never # no registry has it
@@ -32,12 +34,14 @@ services:
       ENGINE_PORTS: ${ENGINE_PORTS:-23761-23769}
       SHOAL_WEB_PORTS: ${SHOAL_WEB_PORTS:-8801-8805}
       PORTS: ${PORTS:-8080-8089}
-      SHOAL_NODE_INTERNET: # these three are passed on if you set them
+      SHOAL_NODE_INTERNET: # these four are passed on if you set them
       SHOAL_NODE_REGISTRY_MIRROR:
       SHOAL_NODE_INSECURE_REGISTRIES:
+      SHOAL_KERNEL_SOURCE:
     volumes:
       - {type: bind, source: "${FOLDER:-../..}", target: /files, bind: {create_host_path: false}}
       - home:/var/lib/shoal # clusters, images and certificates; overlay mounts need a real file system
+    devices: ["${FUSE:-/dev/null}"] # FUSE=/dev/fuse, for data folders; Docker starts nothing if a device is missing
     read_only: true
     tmpfs: ["/tmp:exec,mode=1777"]
     # No process runs as root, and Shoal has no capability. It makes its containers in user namespaces.

@@ -76,7 +76,8 @@ CALLS_GRACE_S = 0.5
 
 OPEN_TO_ALL = (
     "engine_address lets everybody who reaches it control this node. With the setting certificates it "
-    "answers only those who have one, and real programs run"
+    "answers only those who have one, and real programs run. For such a cluster, run "
+    '"docker compose up --wait" in the root of Shoal\'s clone'
 )
 
 
@@ -192,7 +193,9 @@ async def _start_node_components(
         plugins,
         runtime.set_node_dependencies,
         swarm_stores=stores,
-        content=EmptyImageContentStore(os.uname().machine),
+        content=EmptyImageContentStore(
+            os.uname().machine, f"this host has only built-in images: {OPEN_TO_ALL}"
+        ),
         architecture=os.uname().machine,
     )
     if not _has_unauthenticated_tcp_api(config):  # otherwise any caller could use this machine's network

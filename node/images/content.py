@@ -264,24 +264,25 @@ class ImageContentStore(Protocol):
 
 
 class EmptyImageContentStore:
-    """The empty layer store of a simulated cluster, which has only built-in images and no registries."""
+    """The empty layer store of a host of stubs, which has only built-in images and no registries."""
 
     asks_docker_hub = False
-    _REASON = "a simulated cluster has only built-in images; `shoal up` without --simulated has all"
+    _SIMULATED = "a simulated cluster has only built-in images; `shoal up` without --simulated has all"
 
-    def __init__(self, machine: str = DEFAULT_ARCHITECTURE) -> None:
+    def __init__(self, machine: str = DEFAULT_ARCHITECTURE, reason: str = _SIMULATED) -> None:
+        self._reason = reason
         self.architecture = go_architecture(machine)
 
     def restricted_for_container(self, check: Callable[[ImageRecord], None]) -> ImageContentStore:
         return self
 
     def open_operation_runner(self) -> AbstractAsyncContextManager[ImageOperationRunner]:
-        raise Unavailable(self._REASON)
+        raise Unavailable(self._reason)
 
     def connect_to_registry(
         self, name: ImageReference, credentials: RegistryCredentials
     ) -> AbstractAsyncContextManager[RegistryClientProtocol]:
-        raise Unavailable(self._REASON)
+        raise Unavailable(self._reason)
 
     def retain_layers(self, layers: Collection[str]) -> None:
         """Do nothing: there are no layers to retain."""

@@ -13,7 +13,7 @@ import pytest
 
 from shoal.cli.main import shoal
 from tests.checks.markdown import sections
-from tests.tools.compose import story
+from tests.tools.compose import cluster
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), *ROOT.glob("examples/*.md")])
@@ -81,9 +81,9 @@ def test_a_page_names_files_that_exist(page: Path) -> None:
 
 def test_the_readme_launches_the_cluster_as_the_compose_test_does() -> None:
     commands = re.findall(
-        r"^\$ docker compose (.*?) *(?:#.*)?$", (ROOT / "README.md").read_text(), re.MULTILINE
+        r"^\$ (docker compose .*?) *(?:#.*)?$", (ROOT / "README.md").read_text(), re.MULTILINE
     )
-    assert commands == [shlex.join(story.UP), shlex.join(story.PS), shlex.join(story.DOWN)]
+    assert commands == [cluster.UP, cluster.ENTER]
 
 
 def test_the_tables_of_the_engines_are_current() -> None:

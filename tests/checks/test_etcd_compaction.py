@@ -39,14 +39,15 @@ def test_every_command_in_the_documentation_compacts() -> None:
 
 def test_every_etcd_of_the_compose_files_compacts() -> None:
     members = {}
-    for file in ROOT.glob("deploy/*.yaml"):
+    for file in (ROOT / "compose.yaml", *ROOT.glob("deploy/*.yaml")):
         # BaseLoader ignores Compose's own tags, such as !override, but does not merge "<<".
         services = merged(yaml.load(file.read_text(), yaml.BaseLoader)).get("services", {})
         for name, service in services.items():
-            if "etcd" in service.get("image", ""):
+            if "etcd" in name:
                 variables = (f"{key}={value}" for key, value in service.get("environment", {}).items())
-                members[f"{file.name}: {name}"] = f"{' '.join(variables)} {service.get('command', '')}"
-    assert {"compose.yaml: etcd-1", "stack.yaml: etcd-3"} <= members.keys()
+                place = f"{file.relative_to(ROOT)}: {name}"
+                members[place] = f"{' '.join(variables)} {service.get('command', '')}"
+    assert {"compose.yaml: etcd-1", "deploy/compose.yaml: etcd-1", "deploy/stack.yaml: etcd-3"} <= members.keys()
     assert [name for name, settings in members.items() if not compacts(settings)] == []
 
 

@@ -5,7 +5,8 @@ Each row below shows a setting and how its value is determined:
     underlay_address   the source address of the route to the store, or to the manager that the node joins, or
                        else of the default route
     name               the container's name without the cluster's name, or else the machine's host name
-    lan_address        takes the underlay address's last octet: 172.18.0.7 becomes 192.168.65.7
+    lan_address        takes the underlay address's last octet: 172.18.0.7 becomes 192.168.65.7. Docker may
+                       change that address, so the container CLUSTER-node-N of Compose gets N + 1 instead
     directory          {name} expands to the node's name, so that nodes can share a volume
 
 A container finds its name by a reverse lookup of its address. Docker runs a name server for this in every
@@ -18,6 +19,7 @@ old one, so the node must start again (`wait_for_address_change`).
 from __future__ import annotations
 
 import asyncio
+import re
 import socket
 from collections.abc import Sequence
 from pathlib import Path
@@ -54,10 +56,13 @@ def resolve_auto_settings(settings: dict[str, Any]) -> dict[str, Any]:
         if address == AUTO:
             others = resolved.get("store") or ([resolved["join"]] if resolved.get("join") else [])
             address = resolved["underlay_address"] = discover_node_address(others)
-        if resolved.get("lan_address") == AUTO:
-            resolved["lan_address"] = lan_address(address)
+        replica = None
         if resolved.get("name") == AUTO:
-            resolved["name"] = discover_node_name(address, resolved.get("cluster", ""))
+            found, prefix = discover_node_name(address), f"{resolved.get('cluster', '')}-"
+            resolved["name"] = found.removeprefix(prefix)
+            replica = re.fullmatch(rf"{re.escape(prefix)}node-([1-9][0-9]*)", found)
+        if resolved.get("lan_address") == AUTO:
+            resolved["lan_address"] = LAN.format(int(replica[1]) + 1) if replica else lan_address(address)
     if "directory" in resolved:
         directory = str(resolved["directory"]).replace("{name}", str(resolved.get("name")))
         resolved["directory"] = str(Path(directory).absolute())  # containers mount volumes that lie in it
@@ -99,11 +104,11 @@ def lan_address(address: str) -> str:
     return LAN.format(number)
 
 
-def discover_node_name(address: str, cluster: str) -> str:
+def discover_node_name(address: str) -> str:
     """Find this node's name by a reverse DNS lookup of ``address``, or else use the machine's host name.
 
-    In Docker, the lookup gives the container's name. A prefix "CLUSTER-" is removed. Raises ConfigError if
-    the name server does not answer, because a guessed name would change the node's identity.
+    In Docker, the lookup gives the container's name. Raises ConfigError if the name server does not answer,
+    because a guessed name would change the node's identity.
     """
     try:
         name = str(dns.resolver.resolve_address(address, lifetime=ANSWER_S)[0])
@@ -113,7 +118,7 @@ def discover_node_name(address: str, cluster: str) -> str:
         raise InvalidSetting(
             "name", f' "auto": no name server knows the name of {address} ({error}); give one'
         ) from None
-    return name.partition(".")[0].removeprefix(f"{cluster}-")
+    return name.partition(".")[0]
 
 
 async def wait_for_address_change(address: str, store: Store | None) -> None:

@@ -74,14 +74,14 @@ class RealInternetConnector:
 
     async def connect(self, protocol: str, address: str, port: int) -> SocketStream:
         require_remote_address(address)
-        return await _open_connection(protocol, address, port)
+        return await open_connection(protocol, address, port)
 
     async def connect_to_localhost(self, protocol: str, port: int) -> SocketStream:
-        return await _open_connection(protocol, "127.0.0.1", port)
+        return await open_connection(protocol, "127.0.0.1", port)
 
     async def connect_to_name_server(self, protocol: str) -> SocketStream:
         """Connect to this machine's DNS server, which is looked up anew each time because it can change."""
-        return await _open_connection(protocol, _name_server(), NAME_SERVER_PORT)
+        return await open_connection(protocol, _name_server(), NAME_SERVER_PORT)
 
 
 def _name_server() -> str:
@@ -90,7 +90,8 @@ def _name_server() -> str:
     return found[1].decode() if found else "127.0.0.1"
 
 
-async def _open_connection(protocol: str, address: str, port: int) -> SocketStream:
+async def open_connection(protocol: str, address: str, port: int) -> SocketStream:
+    """Connect a real socket to any IP address. Raises OSError."""
     try:
         opened = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, *_KINDS[protocol])
     except PermissionError:

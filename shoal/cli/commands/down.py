@@ -7,6 +7,7 @@ import os
 import click
 
 from shoal.advice.suggestions import suggested_command
+from shoal.cli.in_container import compose_hosts
 from shoal.cli.output import name_option, print_error, print_next_step
 from shoal.cluster.lifecycle import stop
 from shoal.cluster.record import (
@@ -36,6 +37,7 @@ def command(everything: bool, name: str) -> int:
     for cluster_name in cluster_names() if everything else [name]:
         try:
             elsewhere = _is_remote_cluster(cluster_name)
+            is_compose = compose_hosts.is_connected(cluster_name)
             was_found = stop(cluster_name)
         except ClusterError as error:
             print_error(str(error))
@@ -43,6 +45,13 @@ def command(everything: bool, name: str) -> int:
             continue
         if not was_found:
             click.echo(f"Cluster {cluster_name} is not running.", err=True)
+        elif is_compose:
+            click.echo(
+                f"Disconnected from the hosts of Docker Compose. They keep running, with their containers.\n"
+                f'"{suggested_command("up -d")}" connects again. To delete them, leave the console and run '
+                '"docker compose down --volumes".',
+                err=True,
+            )
         elif elsewhere:
             click.echo(f"Disconnected from cluster {cluster_name}. It keeps running.", err=True)
         else:

@@ -120,6 +120,7 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
             click.echo(f"Warning: {warning}.", err=True)
         if has_cluster:
             find_docker()
+            _make_room_in_console(name)
             place.start_cluster(name, is_live=options["live"])
     if options["as_json"]:
         print_json(
@@ -131,6 +132,17 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
     if has_cluster:
         steps.append(docker_env_command("node-1", name))
     print_next_step(" && ".join([*steps, f"cat {TEXT}"]))
+
+
+def _make_room_in_console(name: str) -> None:
+    """Disconnect from the hosts of Docker Compose if they have this name: a lab needs new hosts."""
+    from shoal.cli.in_container import compose_hosts
+    from shoal.cluster.lifecycle import stop
+
+    if compose_hosts.is_connected(name):
+        stop(name)
+        back = f"{suggested_command('down')} && {suggested_command('up -d')}"
+        click.echo(f'The lab has hosts of its own. "{back}" returns to those of Docker Compose.', err=True)
 
 
 @command.command()

@@ -8,6 +8,7 @@ from typing import Any
 import click
 
 from shoal.advice.suggestions import docker_env_command, suggested_command
+from shoal.cli.in_container import compose_hosts
 from shoal.cli.output import name_option, print_next_step, python_interpreter_option
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cluster.layout import ClusterOptions
@@ -94,6 +95,8 @@ def command(
 ) -> None:
     """Start a cluster of emulated Docker hosts on this machine.
 
+    In the console of Docker Compose, "shoal up -d" without other options connects to the hosts' containers.
+
     \b
     shoal up -d                    start three hosts in the background
     shoal up --hosts 10            start ten, and show them until Ctrl-C
@@ -117,6 +120,9 @@ def command(
     is_simulated = options.pop("simulated")
     mirror = options["settings"].get("registry_mirror", "")
     requested = ClusterOptions(name, swarm=not no_swarm, own_mirror=mirror, **options)
+    if compose_hosts.can_connect(name) and not is_simulated and requested == ClusterOptions():
+        _connect_to_compose_hosts()
+        return
     if "internet" in requested.settings:
         announce_settings("--set", {"internet": requested.settings["internet"]})
     try:
@@ -141,6 +147,16 @@ def command(
     print_next_step(f"{docker_env_command('node-1', name)} && {first}")
     if not detach:
         _run_in_foreground(cluster)
+
+
+def _connect_to_compose_hosts() -> None:
+    cluster, page = compose_hosts.connect()
+    click.echo(f"Cluster {cluster.name}: connected to the hosts that Docker Compose has started.", err=True)
+    if stopped := [entry.config.name for entry in cluster.nodes if not entry.is_alive]:
+        status = suggested_command("status")
+        click.echo(f'Warning: these do not run: {", ".join(stopped)}. See "{status}".', err=True)
+    click.echo(f"See it in your browser: {page}", err=True)
+    print_next_step(f"{docker_env_command('node-1', cluster.name)} && docker node ls")
 
 
 def _start_simulated_cluster(options: ClusterOptions) -> Cluster:

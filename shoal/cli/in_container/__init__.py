@@ -1,4 +1,4 @@
-"""The entry point for running all of Shoal inside one Docker container.
+"""Runs Shoal in Docker containers: the console (__main__.py) and the hosts (host.py).
 
-The image is defined in deploy/whole, and docs/run-in-docker.md describes its use.
+compose.yaml in the root of the repository starts them, and docs/run-in-docker.md describes their use.
 """

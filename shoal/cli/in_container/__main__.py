@@ -1,8 +1,9 @@
-"""Runs a cluster inside a Docker container, and makes its ports reachable from outside, until SIGTERM.
+"""Runs the console: it provides the cluster "default", and makes its ports reachable, until SIGTERM.
 
-These environment variables configure it:
+If SHOAL_COMPOSE_STORE is set, the hosts are other containers. Otherwise they run in this one. These
+environment variables configure it:
 
-    NODES             the number of hosts to start; with 0, no cluster is started
+    NODES             the number of hosts to start here; with 0, no cluster is started
     ENGINE_PORTS      the TLS ports for the Engine APIs of node-1, node-2, ... of the default cluster
     SHOAL_WEB_PORTS   the ports for live pages
     PORTS             the ports that the cluster's containers can publish
@@ -12,7 +13,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import resource
 import signal
 import socket
 import subprocess
@@ -24,14 +24,24 @@ from functools import partial
 from pathlib import Path
 
 from shoal.advice.suggestions import DEFAULT_CLUSTER, SCRIPT
-from shoal.cli.in_container import certificates
+from shoal.cli.in_container import certificates, compose_hosts, layout
+from shoal.cli.in_container.cluster_keys import provide_keys
+from shoal.cli.in_container.host_watcher import HostWatcher
 from shoal.cli.in_container.relay import start_engine_api_relay, start_port_relay
-from shoal.cluster.record import ClusterError, require_running_cluster
+from shoal.cli.in_container.user_files import (
+    describe_unwritable_folder,
+    prepare_python_environment,
+    require_own_home,
+)
+from shoal.cluster.record import ClusterError, cluster_names, load, require_running_cluster
+from shoal.machine import descriptor_limit, timeouts
 from shoal.node.edge.http.access_control import tls_server_context
+from shoal.node.edge.sockets.address_discovery import discover_node_address
 from shoal.web.address import PORTS_VARIABLE, port_range_from_env
 
 READY = Path(tempfile.gettempdir(), "shoal-ready")
-"""The health check looks for this file."""
+"""The health check looks for this file, and each new shell prints it."""
+POLL_S = 0.05
 
 
 def main() -> int:
@@ -43,47 +53,62 @@ def main() -> int:
         return 1
     except subprocess.CalledProcessError as error:
         return error.returncode  # the command has printed its error
+    except asyncio.CancelledError:
+        pass  # a signal
     return 0
 
 
 async def _run_cluster_until_signal() -> None:
-    stopping = asyncio.Event()
+    serving = asyncio.current_task()
+    assert serving is not None
     for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, stopping.set)
-    _check_folder_permissions()
-    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))  # each connection takes two file descriptors
+        asyncio.get_running_loop().add_signal_handler(number, serving.cancel)
+    require_own_home(Path.home())
+    descriptor_limit.raise_open_file_limit()  # each connection takes two file descriptors
     await _start_port_relays()
-    await _run_shoal("down", "--all")  # clean up after a container that was killed
+    prepare_python_environment(Path.home() / "venv")
+    await _stop_all_clusters()  # clean up after a container that was killed
     try:
-        if (nodes := os.environ.get("NODES", "3")) != "0":
-            await _run_shoal("up", "--detach", "--nodes", nodes)
-        await asyncio.to_thread(READY.touch)
-        await stopping.wait()
+        await (_serve_compose_hosts() if layout.STORE_VARIABLE in os.environ else _serve_own_hosts())
     finally:
+        await _stop_all_clusters()
+
+
+async def _serve_own_hosts() -> None:
+    if (nodes := os.environ.get("NODES", "3")) != "0":
+        await _run_shoal("up", "--detach", "--nodes", nodes)
+    _report_ready('For a container for each host, run "docker compose up --wait" in the root of the clone.')
+    await asyncio.Event().wait()
+
+
+async def _serve_compose_hosts() -> None:
+    subnet = layout.subnet_around(socket.gethostbyname(layout.CONSOLE_NAME))
+    provide_keys(layout.console_keys(), layout.HOST_KEYS, layout.ETCD_KEYS, subnet, time.time())
+    watcher = HostWatcher()
+    watching = asyncio.create_task(watcher.run())
+    deadline = timeouts.Deadline()
+    while not (watcher.have_all_joined or watching.done()):
+        if deadline.is_over():  # the user needs the console to repair that
+            print('Warning: not all hosts have joined: see "docker compose logs node"', file=sys.stderr)
+            break
+        await asyncio.sleep(POLL_S)
+    _, page = await asyncio.to_thread(compose_hosts.connect)
+    print(f"See the cluster in your browser: {page}", file=sys.stderr)
+    _report_ready('docker commands go to node-1. "shoal up -d" prints the address of the live page.')
+    await watching
+
+
+def _report_ready(greeting: str) -> None:
+    """Turn the health check to healthy. The hosts are useful even if the user's folder is read-only."""
+    if problem := describe_unwritable_folder(Path.cwd()):
+        greeting += f"\nWarning: {problem}. Until then, reports and labs cannot be saved there."
+    print(greeting, file=sys.stderr)
+    READY.write_text(f"{greeting}\n")
+
+
+async def _stop_all_clusters() -> None:
+    if cluster_names():
         await _run_shoal("down", "--all")
-
-
-def _check_folder_permissions() -> None:
-    """Check the permissions of the two directories that are mounted into Shoal's container.
-
-    Raises ClusterError unless the current user can write to the working directory and owns the home
-    directory.
-    """
-    folder, home = Path.cwd(), Path.home()
-    if not os.access(folder, os.R_OK | os.W_OK | os.X_OK):
-        owner = folder.stat()
-        remedy = (
-            f"start with USER_ID={owner.st_uid} GROUP_ID={owner.st_gid}"
-            if owner.st_uid not in (0, os.getuid())
-            else "set FOLDER to an existing folder that an ordinary user owns and can write"
-        )
-        raise ClusterError(f"user {os.getuid()} cannot write to your folder, which is at {folder}: {remedy}")
-    if (owner_id := home.stat().st_uid) != os.getuid():
-        raise ClusterError(
-            f"the volume at {home} belongs to user {owner_id}, not to {os.getuid()}: "
-            'delete it with "docker compose down --volumes"'
-        )
 
 
 async def _start_port_relays() -> None:
@@ -100,7 +125,7 @@ async def _start_port_relays() -> None:
     certificates.create_certificates_if_missing(directory, time.time())
     context = tls_server_context(directory / certificates.SERVER.name, verifies_clients=True)
     # Not 0.0.0.0: the same ports of 127.0.0.1 must stay free for the pages and the emulated hosts.
-    address = socket.gethostbyname(socket.gethostname())
+    address = discover_node_address([])  # Docker publishes ports through the network with the default route
     for number, port in enumerate(engines, start=1):
         await start_engine_api_relay(address, port, context, partial(_engine_socket_path, f"node-{number}"))
     for port in (*pages, *others):
@@ -108,7 +133,8 @@ async def _start_port_relays() -> None:
 
 
 def _engine_socket_path(node: str) -> Path:
-    return require_running_cluster(DEFAULT_CLUSTER).require_node_on_this_machine(node).config.socket_path
+    cluster = load(DEFAULT_CLUSTER) or require_running_cluster(DEFAULT_CLUSTER)  # a refresh would block
+    return cluster.node_by_name(node).config.socket_path
 
 
 async def _run_shoal(*arguments: str) -> None:

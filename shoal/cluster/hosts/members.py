@@ -16,7 +16,7 @@ from shoal.cluster.connections import connect_node
 from shoal.cluster.hosts import protocol, relay
 from shoal.cluster.hosts.client import describe_unreachable_host
 from shoal.cluster.hosts.power import SHARED_SETTINGS, HostDescription
-from shoal.cluster.record import Cluster, ClusterError, NodeEntry
+from shoal.cluster.record import BROKER_SOCKET, METRICS_PASSWORD, Cluster, ClusterError, NodeEntry
 from shoal.kvstore.store import Store
 from shoal.machine import timeouts
 from shoal.node.config import ConfigError, NodeConfig
@@ -101,7 +101,11 @@ async def _describe(entry: NodeEntry) -> HostDescription:
 def _take_over(description: HostDescription, entry: NodeEntry, cluster: Cluster) -> None:
     settings = {name: value for name, value in description.settings.items() if name in SHARED_SETTINGS}
     config = entry.config.with_overrides(settings)
-    is_shared = not config.broker.startswith(("/", "127.", "localhost:"))
+    # Files of a host are of use only where the cluster's directory links to them, as in Compose's console.
+    is_linked = str((cluster.directory / BROKER_SOCKET).resolve()) == config.broker
+    is_shared = is_linked or not config.broker.startswith(("/", "127.", "localhost:"))
+    if (password := cluster.directory / METRICS_PASSWORD).exists():
+        config = replace(config, metrics_password_file=password)
     if is_shared and config.broker:
         cluster.topic_name = config.cluster
     entry.config = replace(config, cluster=cluster.name, broker=config.broker if is_shared else "")

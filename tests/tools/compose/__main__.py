@@ -1,8 +1,16 @@
-"""`make compose-test`: the Compose files of deploy/ on a real Docker engine, and stack.yaml on a real swarm.
+"""`make compose-test`: the ways to launch a cluster, on real Docker engines in namespaces of their own.
 
-    dockerd in namespaces of its own --> images, without a registry --> docker compose up --> the story
-                                                   |--> the same in deploy/whole --> its story
-                                                   '--> three engines --> docker stack deploy --> its story
+    cluster    the root's compose.yaml: the common story (story.py), its guards, and Docker's faults
+    local      the common story on `shoal up`
+    machines   the common story on two machines
+    readme     the README's examples in the console
+    upgrade    the volumes of release 0.5.0
+    compose, stack, whole    the variants in deploy/
+
+Only on request:
+
+    figures    the time to start, the memory of a host, and Redis requests a second
+    shell      a shell in a clone, with an engine that has the built image; it reads stdin
 
 Exit code 0: all is as it should be; 1: something is not; 2: there is no engine to try it on. What takes
 long to make is kept in ~/.cache/shoal; nothing else is left behind.
@@ -24,9 +32,22 @@ from pathlib import Path
 from typing import TypeVar
 
 from tests.support import debian
-from tests.tools.compose import clone, images, mirror, stack, whole
+from tests.tools.compose import (
+    clone,
+    cluster,
+    figures,
+    images,
+    machines,
+    mirror,
+    readme,
+    stack,
+    story,
+    stubs,
+    upgrade,
+    whole,
+)
 from tests.tools.compose.project import Failed, Project
-from tests.tools.compose.story import SCENES
+from tests.tools.compose.terminal import Console
 from tests.tools.differential import hosts, packages
 
 T = TypeVar("T")
@@ -39,17 +60,39 @@ LOOKS = (
 """What a failure is understood by."""
 STACK_LOOKS = (("stack", "ps", "--no-trunc", "shoal"), ("service", "logs", "--tail", "20", "shoal_node"))
 WHOLE_LOOKS = (("ps", "--all"), ("logs", "--tail", "20"))
-KINDS = ("compose", "stack", "whole")
+KINDS = ("cluster", "local", "machines", "readme", "upgrade", "compose", "stack", "whole")
+ALL_KINDS = (*KINDS, "figures", "shell")
+WITHOUT_ENGINE = {
+    "local": (machines.local_cluster, story.ON_ONE_MACHINE),
+    "machines": (machines.two_machines, story.EVERYWHERE),
+}
+
+
+def _offer_shell(console: Console) -> str:
+    project = console.project
+    console.outside.run("chown -R 1000 .")
+    command = ["nsenter", f"--net=/proc/{project.host.pid}/ns/net", "bash"]
+    done = subprocess.run(command, cwd=project.folder, env=project.environment, check=False)
+    return f"the shell has ended with code {done.returncode}"
+
+
+IN_THE_ROOT = {
+    "cluster": cluster.SCENES,
+    "readme": readme.SCENES,
+    "upgrade": upgrade.SCENES,
+    "figures": figures.SCENES,
+    "shell": (_offer_shell,),
+}
 
 
 def main() -> int:
     """The exit code."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     parser = argparse.ArgumentParser(prog="make compose-test", description=__doc__.split("\n")[0])
-    parser.add_argument("kinds", nargs="*", default=KINDS, help="only compose, stack or whole")
+    parser.add_argument("kinds", nargs="*", default=KINDS, help=f"some of {', '.join(ALL_KINDS)}")
     kinds = parser.parse_args().kinds
-    if unknown := set(kinds) - set(KINDS):
-        parser.error(f"there is no part {min(unknown)}: choose from {', '.join(KINDS)}")
+    if unknown := set(kinds) - set(ALL_KINDS):
+        parser.error(f"there is no part {min(unknown)}: choose from {', '.join(ALL_KINDS)}")
     begun = time.monotonic()
 
     def say(text: str) -> None:
@@ -59,12 +102,7 @@ def main() -> int:
         print("A real Docker engine needs root: sudo make compose-test", file=sys.stderr)
         return 2
     try:
-        _download(kinds, say)
-        with _engine(say) as (host, deploy):
-            failed = ("compose" in kinds or "stack" in kinds) and _play(host, deploy, kinds, say)
-            if "whole" in kinds:
-                failed |= _play_whole(host, deploy, say)
-            return int(failed)
+        return int(_play_all(kinds, say))
     except (packages.NoEngine, debian.NoPackages) as trouble:
         print(f"There is no engine to try it on: {trouble}", file=sys.stderr)
         return 2
@@ -76,13 +114,42 @@ def main() -> int:
         return 130
 
 
-def _download(kinds: Sequence[str], say: debian.Say) -> None:
+def _play_all(kinds: Sequence[str], say: debian.Say) -> bool:
+    """Whether a story failed."""
+    failed = False
+    for kind, (launch, scenes) in WITHOUT_ENGINE.items():
+        if kind in kinds:
+            with launch() as terminal:
+                say(f"the cluster is launched: {kind}")
+                failed |= _story(scenes, terminal, [("shoal status",)], terminal.run, say)
+    if set(kinds) <= WITHOUT_ENGINE.keys():
+        return failed
+    _download(say)
+    with _engine(say) as (host, deploy), images.index(host, say), images.debian_mirror(host, say):
+        for kind in IN_THE_ROOT:
+            if kind in kinds:
+                failed |= _play_in_the_root(host, deploy.parent, kind, say)
+        if "compose" in kinds or "stack" in kinds:
+            failed |= _play(host, deploy, kinds, say)
+        if "whole" in kinds:
+            failed |= _play_whole(host, deploy, say)
+    return failed
+
+
+def _play_in_the_root(host: hosts.Host, root: Path, kind: str, say: debian.Say) -> bool:
+    """Whether it failed."""
+    of_the_release = (images.BASE,) if kind in ("upgrade", "figures") else ()
+    with _project(host, root, (images.DEBIAN, images.SERVICES, *of_the_release), say) as project:
+        _build(project, "shoal-cluster:1000-1000", images.DEBIAN, say)
+        return _story(IN_THE_ROOT[kind], Console(project), WHOLE_LOOKS, project.compose, say)
+
+
+def _download(say: debian.Say) -> None:
     """Fill the cache. pip runs beside apt, of which only one can run. Raises NoEngine, NoPackages."""
     with ThreadPoolExecutor() as pool:
         wheels = pool.submit(images.wheels, say)
         packages.find(say)
-        if "whole" in kinds:
-            mirror.prepare(say)
+        mirror.prepare(say)
         wheels.result()
 
 
@@ -136,21 +203,16 @@ def _kept(say: debian.Say) -> Iterator[Path | None]:
 
 def _play(host: hosts.Host, deploy: Path, kinds: Sequence[str], say: debian.Say) -> bool:
     """Play the stories of compose.yaml and stack.yaml, which share their image; whether one failed."""
-    with _project(host, deploy, (images.BASE, images.SERVICES), say) as project:
-        with images.index(host, say):
-            _build(project, "shoal", images.BASE, say)
-        failed = "compose" in kinds and _story(SCENES, project, LOOKS, project.compose, say)
+    with _project(host, deploy, (images.DEBIAN, images.SERVICES), say) as project:
+        _build(project, "shoal", images.DEBIAN, say)
+        failed = "compose" in kinds and _story(stubs.SCENES, project, LOOKS, project.compose, say)
         project.compose("down", "--volumes", "--timeout", "0")
         return ("stack" in kinds and _play_stack(project, say)) or failed
 
 
 def _play_whole(host: hosts.Host, deploy: Path, say: debian.Say) -> bool:
     """Whether it failed."""
-    with (
-        _project(host, deploy / "whole", (images.DEBIAN,), say) as project,
-        images.index(host, say),
-        images.debian_mirror(host, say),
-    ):
+    with _project(host, deploy / "whole", (images.DEBIAN,), say) as project:
         _build(project, "shoal-whole:1000-1000", images.DEBIAN, say)
         failed = _story(whole.SCENES, project, WHOLE_LOOKS, project.compose, say)
         project.compose("down", "--volumes", "--timeout", "0", "--rmi", "all")  # `up` must build it next time

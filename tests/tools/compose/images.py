@@ -34,7 +34,7 @@ TREES = {
     BASE: ("trixie", ("python3", "python3-pip", "libstdc++6", "passwd", "dash", "coreutils")),
     SERVICES: ("trixie", ("etcd-server", "etcd-client", "mosquitto", "mosquitto-clients")),
 }
-"""What python:3.13-slim is made of as well, and the programs of the other two images."""
+"""The stand-in for python:3.13-slim, on which 0.5.0 builds, and the programs of the other two images."""
 INDEX_PORT, MIRROR_PORT = 8000, 8001
 PIP_CONF = f"[global]\nindex-url = http://172.17.0.1:{INDEX_PORT}\ntrusted-host = 172.17.0.1\n"
 FILES = {
@@ -76,7 +76,7 @@ def index(host: Host, say: Say) -> contextlib.AbstractContextManager[None]:
 
 
 def debian_mirror(host: Host, say: Say) -> contextlib.AbstractContextManager[None]:
-    """The same for the packages of Debian that deploy/whole/Dockerfile installs."""
+    """The same for the packages of Debian that deploy/Dockerfile installs."""
     return _served(host, mirror.prepare(say)[1], MIRROR_PORT)
 
 
@@ -97,14 +97,15 @@ def _served(host: Host, folder: Path, port: int) -> Iterator[None]:
 
 def wheels(say: Say) -> Path:
     """A folder for each locked package, with its file for the base image. Raises NoPackages."""
-    name = hashlib.sha256(LOCK.read_bytes()).hexdigest()[:16]
+    locked = _locked_packages()
+    name = hashlib.sha256(locked.encode()).hexdigest()[:16]
     folder = debian.cache() / "wheels" / name
     if folder.exists():
         return folder
     say("downloading the locked packages")
     shutil.rmtree(folder.parent, ignore_errors=True)  # those of an older lock
     making = folder.with_name("making")
-    wanted = ["--no-deps", "--require-hashes", "--requirement", str(LOCK), "--dest", str(making)]
+    wanted = ["--no-deps", "--require-hashes", "--requirement", "/dev/stdin", "--dest", str(making)]
     fitting = [
         "--only-binary",
         ":all:",
@@ -114,6 +115,7 @@ def wheels(say: Say) -> Path:
     ]
     done = subprocess.run(
         [sys.executable, "-m", "pip", "download", *wanted, *fitting],
+        input=locked,
         capture_output=True,
         text=True,
         check=False,
@@ -125,6 +127,13 @@ def wheels(say: Say) -> Path:
         (making / project).mkdir()
         wheel.rename(making / project / wheel.name)
     return making.rename(folder)
+
+
+def _locked_packages() -> str:
+    """The requirements that the Dockerfile installs: Shoal's, and its choice from dev.lock."""
+    (choice,) = re.findall(r"sed -En '(.*?)'", mirror.DOCKERFILE.read_text())
+    chosen = subprocess.check_output(["sed", "-En", choice, LOCK.with_name("dev.lock")], text=True)
+    return LOCK.read_text() + chosen
 
 
 def _platforms() -> Iterator[str]:

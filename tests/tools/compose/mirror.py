@@ -1,4 +1,4 @@
-"""What deploy/whole/Dockerfile needs of Debian, without a registry: a base image, and a package mirror.
+"""What deploy/Dockerfile needs of Debian, without a registry: a base image, and a package mirror.
 
     essential packages --> a folder, configured by dpkg --> docker import: like debian:13-slim
     the packages that the Dockerfile installs --> a flat repository, which only containers reach
@@ -18,7 +18,7 @@ from pathlib import Path
 from tests.support import debian
 from tests.support.debian import NoPackages, Release, Say
 
-DOCKERFILE = Path(__file__).parents[3] / "deploy" / "whole" / "Dockerfile"
+DOCKERFILE = Path(__file__).parents[3] / "deploy" / "Dockerfile"
 SUITE = "trixie"
 ESSENTIAL = ("?essential", "apt", "mawk", "passwd")
 LEFT_OUT = ("/usr/share/doc/*", "/usr/share/locale/*", "/usr/share/man/*")
@@ -42,8 +42,8 @@ exec chroot "$1" sh -ec '
 
 def packages() -> Sequence[str]:
     """The packages that the Dockerfile installs."""
-    (listed,) = re.findall(r"--no-install-recommends(.*?)&&", DOCKERFILE.read_text(), re.DOTALL)
-    return str(listed).replace("\\", " ").split()
+    lists = re.findall(r"--no-install-recommends(.*?)&&", DOCKERFILE.read_text(), re.DOTALL)
+    return [word for listed in lists for word in listed.split() if word[0].isalpha()]
 
 
 def prepare(say: Say) -> tuple[Path, Path]:

@@ -1,4 +1,4 @@
-"""`docker compose` as a user types it in deploy/, on the machine of the engine under test."""
+"""`docker compose` as a user types it in a folder, on the machine of the engine under test."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from tests.tools.compose.images import BASE, DEBIAN, ROOT, SERVICES
+from tests.tools.compose.images import DEBIAN, ROOT, SERVICES
 from tests.tools.differential.hosts import Host
 
 COMMAND_S_MAX = 120
-BUILD_S_MAX = 600
-"""A first build installs about 150 packages."""
+BUILD_S_MAX = 1200
+"""A first build installs about 250 packages."""
 TIMEOUT_S = 60.0
 POLL_S = 0.2
 
@@ -71,19 +71,18 @@ class Project(Expectations):
     """The compose.yaml of a folder, and what a story about it needs. Every method raises Failed."""
 
     def __init__(self, host: Host, home: Path, buildx: Path, folder: Path) -> None:
-        self.folder = folder
+        self.folder, self.host = folder, host
         self._inside = ["nsenter", f"--net=/proc/{host.pid}/ns/net"]
         self.home = home
         plugins = home / ".docker" / "cli-plugins"
         plugins.mkdir(parents=True)
         (plugins / "docker-compose").symlink_to(Path(sys.executable).with_name("docker-compose"))
         (plugins / "docker-buildx").symlink_to(buildx)
-        self._docker_environment_for_socket = {
+        self.environment = {
             "PATH": os.environ["PATH"],
             "HOME": str(home),
             "DOCKER_HOST": f"unix://{host.socket}",
             "COMPOSE_PROGRESS": "quiet",
-            "BASE": BASE,
             "DEBIAN_IMAGE": DEBIAN,
             "SHOAL_NODE_INTERNET": "false",
             "ETCD_IMAGE": SERVICES,
@@ -102,12 +101,11 @@ class Project(Expectations):
 
     def build(self) -> None:
         """`docker compose build`."""
-        run(
-            [*self._inside, "docker", "compose", "build"],
-            self._docker_environment_for_socket,
-            self.folder,
-            BUILD_S_MAX,
-        )
+        self.execute(["docker", "compose", "build"], BUILD_S_MAX)
+
+    def execute(self, command: list[str], timeout_s: float) -> str:
+        """Run a command on the machine around the containers: what it printed on stdout."""
+        return run([*self._inside, *command], self.environment, self.folder, timeout_s)
 
     def shell(self, script: str) -> str:
         """Run a script on the machine around the containers: all that it printed."""
@@ -134,9 +132,7 @@ class Project(Expectations):
         return self._run([sys.executable, "-c", code, *arguments], {"PYTHONPATH": str(ROOT)})
 
     def _run(self, command: list[str], environment: dict[str, str]) -> str:
-        return run(
-            [*self._inside, *command], {**self._docker_environment_for_socket, **environment}, self.folder
-        )
+        return run([*self._inside, *command], {**self.environment, **environment}, self.folder)
 
     # -- expectations -----------------------------------------------------------------------------
 

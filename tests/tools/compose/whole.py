@@ -68,9 +68,9 @@ def is_the_users(project: Project, *paths: str) -> None:
 
 
 def names_the_owner_of_the_folder(project: Project) -> str:
-    """On Linux, the first `up` of a user with another id than 1000 fails, and says what to set."""
+    """On Linux, the first `up` of a user with another id than 1000 says what to set."""
     subprocess.run(["chown", "-R", f"{OWNER}:{GROUP}", folder_of(project)], check=True)
-    said = project.shell("! docker compose up --detach --wait; docker compose logs")
+    said = project.shell("docker compose up --wait; docker compose logs; docker compose down --volumes")
     shows(project, said, f"start with USER_ID={OWNER} GROUP_ID={GROUP}")
     return "a folder of another user: the container says which ids to set"
 
@@ -105,10 +105,10 @@ def has_few_rights(project: Project) -> str:
 
 
 def lacks_nothing(project: Project) -> str:
-    """The doctor misses only what needs systemd, FUSE or a compiler. Containers have several users."""
+    """The doctor misses only what needs systemd, FUSE or another language. Containers have several users."""
     said = inside(project, "shoal doctor")
     troubles = [line for line in said.splitlines() if re.search(r"\b(warning|missing)\b", line)]
-    known = re.compile(r"limits|fuse|guest kernel .* needs more tools|(Go|Java|Rust) source needs")
+    known = re.compile(r"limits|fuse|(Go|Java|Rust) source needs")
     project.expect(all(map(known.search, troubles)), "the doctor is content", said)
     shows(project, inside(project, "docker run --rm --user 999 alpine id -u"), r"\A999\n\Z")
     version = re.findall(r"etcd Version: (\d+)\.(\d+)\.(\d+)", inside(project, "etcd --version"))[0]

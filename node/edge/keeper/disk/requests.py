@@ -43,7 +43,11 @@ def check_fuse_device() -> None:
     try:
         os.close(os.open(DEVICE, os.O_RDWR))
     except OSError as error:
-        remedy = "sudo modprobe fuse; in a container, add --device /dev/fuse"
+        remedy = (
+            "sudo modprobe fuse; in a container, add --device /dev/fuse. With Shoal's compose.yaml, put "
+            'FUSE=/dev/fuse into the file .env, and run "docker compose up --wait" again. '
+            '"shoal sim" needs no such device'
+        )
         if error.errno == errno.EACCES:
             remedy = f"sudo chmod 666 {DEVICE}, as most distributions have it"
         raise OSError(f"`data` needs {DEVICE}, which cannot be opened ({error.strerror}): {remedy}") from None

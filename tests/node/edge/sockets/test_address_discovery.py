@@ -127,3 +127,12 @@ async def test_a_node_has_moved_when_its_address_is_gone_and_the_store_answers(
     for address, reached in ((NOT_OURS, store), (NOT_OURS, None), (CONTAINER, store)):
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(wait_for_address_change(address, reached), 0.1)
+
+
+@pytest.mark.parametrize(("container", "last_octet"), [("zoo-node-2", 3), ("node-2", 7)])
+def test_only_a_host_of_compose_has_the_lan_address_of_its_number(
+    names: dict[str, str], container: str, last_octet: int
+) -> None:
+    names["7.2.0.192.in-addr.arpa."] = f"{container}.zoo_underlay."
+    settings = {"name": "auto", "cluster": "zoo", "underlay_address": NOT_OURS, "lan_address": "auto"}
+    assert resolve_auto_settings(settings)["lan_address"] == f"192.168.65.{last_octet}/24"

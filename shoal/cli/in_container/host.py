@@ -1,0 +1,67 @@
+"""Starts the node in the container of one host, with the name, files and certificate that belong to it."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from pathlib import Path
+
+from shoal.cli.in_container.layout import CERTIFIED_SUBNET, HOST_KEYS, HOSTS_NAME, subnet_around
+from shoal.cluster.record import METRICS_PASSWORD, NODES_MAX, ClusterError
+from shoal.machine import timeouts
+from shoal.node.config import CONTROL_PORT, ConfigError
+from shoal.node.edge.sockets.address_discovery import discover_node_address, resolve_auto_settings
+from shoal.node.settings import AUTO
+
+MANAGERS = ("node-1", "node-2", "node-3")
+"""Further hosts are workers, so that removing their containers never costs the quorum."""
+POLL_S = 0.05
+
+
+def main() -> None:
+    """Become the node. Exit with code 1 if it cannot start."""
+    try:
+        settings = _discover_settings()
+    except (ClusterError, ConfigError, OSError) as error:
+        sys.exit(f"Error: {error}")
+    os.environ["XDG_CACHE_HOME"] = str(Path.home() / "caches" / settings["name"])
+    flags = [f"--{key.replace('_', '-')}={value}" for key, value in settings.items()]
+    os.execv(sys.executable, [sys.executable, "-P", "-m", "shoal.node", *flags])  # noqa: S606 - our own module
+
+
+def _discover_settings() -> dict[str, str]:
+    """Return the settings that differ between hosts. Raises ClusterError, ConfigError, OSError."""
+    address = discover_node_address([f"{HOSTS_NAME}:{CONTROL_PORT}"])
+    project = os.environ.get("SHOAL_NODE_CLUSTER", "")
+    settings = resolve_auto_settings(
+        {"cluster": project, "underlay_address": address, "name": AUTO, "lan_address": AUTO}
+    )
+    name = settings["name"]
+    _wait_for_certificates(address)
+    if not (HOST_KEYS / name).is_dir():
+        raise ClusterError(
+            f'there is no certificate for a host "{name}": '
+            f"its container must have one of the names {project}-node-1 to {project}-node-{NODES_MAX}"
+        )
+    return settings | {
+        "role": "manager" if name in MANAGERS else "worker",
+        "directory": str(Path.home() / name),
+        "certificates": str(HOST_KEYS / name),
+        "metrics_password_file": str(HOST_KEYS / METRICS_PASSWORD),
+    }
+
+
+def _wait_for_certificates(address: str) -> None:
+    """Wait until the certificates are valid for this address. Raises ClusterError, OSError."""
+    marker, deadline = HOST_KEYS / CERTIFIED_SUBNET, timeouts.Deadline()
+    while not marker.exists() or marker.read_text() != str(subnet_around(address)):
+        if deadline.is_over():
+            raise ClusterError(
+                f'the console has made no certificate for {address}: see "docker compose logs shoal"'
+            )
+        time.sleep(POLL_S)
+
+
+if __name__ == "__main__":
+    main()
