@@ -176,12 +176,10 @@ async def _start_node_components(
     parts.push_async_callback(control.close)
 
     outside = _make_port_publisher(config, telemetry)
-    plugins = HttpPluginClient(config.plugin_directories)
     journals = ContainerOutputJournalWriter(config.directory)
     parts.callback(journals.close)
     runtime = _make_runtime(config, telemetry)
     parts.push_async_callback(runtime.close)
-    stores = SwarmEtcdManager(config, shown, supervision.pid)
     deps = NodeIoDependencies(
         clock,
         underlay,
@@ -190,9 +188,9 @@ async def _start_node_components(
         own,
         telemetry,
         outside,
-        plugins,
+        HttpPluginClient(config.plugin_directories),
         runtime.set_node_dependencies,
-        swarm_stores=stores,
+        swarm_stores=SwarmEtcdManager(config, shown, supervision.pid),
         content=EmptyImageContentStore(
             os.uname().machine, f"this host has only built-in images: {OPEN_TO_ALL}"
         ),
