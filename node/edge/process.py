@@ -175,11 +175,11 @@ async def _start_node_components(
     control = GrpcControlTransport(clock, credentials, telemetry)
     parts.push_async_callback(control.close)
 
-    outside = _make_port_publisher(config, telemetry)
     journals = ContainerOutputJournalWriter(config.directory)
     parts.callback(journals.close)
     runtime = _make_runtime(config, telemetry)
     parts.push_async_callback(runtime.close)
+    machine = os.uname().machine
     deps = NodeIoDependencies(
         clock,
         underlay,
@@ -187,14 +187,12 @@ async def _start_node_components(
         store,
         own,
         telemetry,
-        outside,
+        _make_port_publisher(config, telemetry),
         HttpPluginClient(config.plugin_directories),
         runtime.set_node_dependencies,
         swarm_stores=SwarmEtcdManager(config, shown, supervision.pid),
-        content=EmptyImageContentStore(
-            os.uname().machine, f"this host has only built-in images: {OPEN_TO_ALL}"
-        ),
-        architecture=os.uname().machine,
+        content=EmptyImageContentStore(machine, f"this host has only built-in images: {OPEN_TO_ALL}"),
+        architecture=machine,
     )
     if not _has_unauthenticated_tcp_api(config):  # otherwise any caller could use this machine's network
         deps = replace(deps, content=DiskImageStorage(config, runtime), internet=RealInternetConnector())
