@@ -42,6 +42,8 @@ def mount_source_on_emulated_host(mount: MountPoint, config: NodeConfig) -> str:
 
 def describe_missing_mount(node: str, path: str) -> str:
     """Say that the machine of a node lacks the source of a mount, and what to do."""
+    if posixpath.basename(path) == "docker.sock":
+        return f"{path} cannot be mounted: {node} runs on another machine. Mount /var/run/docker.sock"
     return (
         f"{path} cannot be mounted: {node} runs on another machine or in another container, which lacks it. "
         "Put it there at the same path, or into an image"

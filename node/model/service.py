@@ -119,6 +119,8 @@ class TaskStatus(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Whether the task is unhealthy and about to be stopped; it then gets no new connections."""
     addresses: dict[str, tuple[str, ...]] = {}
     """Its addresses in the swarm's macvlan and ipvlan networks, by network id. Its own host chooses them."""
+    clock_lag_s: float = 0.0
+    """How far the node's clock is at least behind the leader's. The leader adds it to ``since``."""
 
 
 class TaskRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

@@ -29,6 +29,7 @@ from ..model.times import format_rfc3339
 from ..runtime.runtime import MemoryOnlyFile
 from ..state.store_cache import StoreCache
 from ..tasks import start_task
+from .orchestrator.task_facts import timestamp
 from .secret_access import SecretKeyManager
 from .task_container import container_spec, receives_service_traffic, template_values
 from .task_files import secret_and_config_files
@@ -74,6 +75,8 @@ class TaskController:
         self._task = task
         self._status = status
         self._context = context
+        lag_s = round(timestamp(task.created) - context.clock.wall(), 3)
+        self._clock_lag_s = max(status.clock_lag_s, lag_s)
         self._gone = False
         self._wakeup = asyncio.Event()
 
@@ -286,6 +289,7 @@ class TaskController:
             pid=known.pid if known is not None else 0,
             exit_code=known.exit_code if known is not None else 0,
             leaving=leaving,
+            clock_lag_s=self._clock_lag_s,
             ports=_to_service_ports(known.ports) if known is not None else (),
             addresses=_macvlan_and_ipvlan_addresses(self._context, container)
             if container and state == "running"

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 import click
 
 from shoal.cli.node_calls import check_node_running
+from shoal.cluster.capture.alignment import on_one_clock
 from shoal.cluster.capture.reasons import ClusterForwardingTables, explain_packet_hops
 from shoal.cluster.capture.walk import (
     PING_BYTES,
@@ -37,6 +38,7 @@ from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.address import format_ip, join_address_and_port, parse_ip
 from shoal.node.model.capture import CapturedFrames, CaptureFilter
+from shoal.node.model.times import NANOSECONDS
 from shoal.node.stack.interface import is_loopback
 from shoal.node.wire import arp, discovery, ethernet, show
 from shoal.node.wire.malformed import MalformedPacket
@@ -194,6 +196,7 @@ class PacketHopCollector:
 
     def __init__(self) -> None:
         self.steps: list[PacketTraceStep] = []
+        self.wall_offsets_ns: dict[str, int] = {}
         self._reported_until: dict[str, float] = {}
         """By node: the time on its own clock up to which its capture is complete."""
         self._left_out: set[str] = set()
@@ -206,6 +209,7 @@ class PacketHopCollector:
         with suppress(NodeUnreachable, NodeError):
             async for caught, _ in answers:
                 self.steps.extend(trace_steps_from_frames(node, caught))
+                self.wall_offsets_ns.setdefault(node, round(caught.wall_offset_s * NANOSECONDS))
                 self._reported_until[node] = caught.told_until
                 if caught.left_out:
                     self._left_out.add(node)
@@ -260,10 +264,9 @@ async def _send_probe_and_capture_path(cluster: Cluster, node: str, probe: Trace
         and FRAME_PLANES & set(seen.fault.scope.planes)
     ]
     ends = node, probe.sandbox, parse_ip(probe.address)
+    hops = on_one_clock(steps.steps, steps.wall_offsets_ns) if cluster.is_remote else steps.steps
     own = (
-        select_traced_ping(steps.steps)
-        if probe.port is None
-        else select_traced_connection(steps.steps, *ends, probe.port)
+        select_traced_ping(hops) if probe.port is None else select_traced_connection(hops, *ends, probe.port)
     )
     walk = steps_before_tcp_close(select_packet_path(own, *ends))
     names = {entry.config.underlay_address: entry.config.name for entry in cluster.nodes}

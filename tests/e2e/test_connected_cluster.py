@@ -89,6 +89,8 @@ def test_a_host_that_joins_later_is_killed_and_restarted(third, docker_at, tmp_p
         assert entry_of("node-3").current_state == state
     assert "node.ready" in shoal("logs node-3").stdout
     assert "node-3 does not answer" in docker_at(entry_of("node-3").config.socket_path, "ps").err
+    with socket.create_server((entry_of("node-3").config.underlay_address, 2377)):
+        assert "TCP port 2377 of" in shoal("restart node-3").stderr
     for _ in ("dead", "running"):
         lifecycle.restart(FAR, "node-3")
     assert [node["state"] for node in json.loads(shoal("status --json").stdout)["nodes"]] == ["ready"] * 3
@@ -101,14 +103,17 @@ def test_a_host_that_joins_later_is_killed_and_restarted(third, docker_at, tmp_p
     assert "node-3 does not answer at" in shoal("restart node-3").stderr
 
 
-def test_a_machine_that_vanishes_makes_a_run_undecided(third):
+def test_a_machine_that_vanishes_makes_a_run_undecided(third, capsys):
     def run():
         with api.live(FAR, recovery=1) as swarm:
+            swarm.run("box", image="alpine", on="node-3")
             third.kill()
-            swarm.sleep(1)
+            third.wait()
+            swarm.do("exec", container="box", command=["true"])
 
-    with pytest.raises(api.Undecided, match="node-3 does not answer at"):
+    with pytest.raises(api.Undecided, match="node-3 does not answer"):
         run()
+    assert "Left on the cluster" in capsys.readouterr().err
 
 
 def test_a_scenario_sees_what_a_killed_host_has_printed(near, tmp_path):

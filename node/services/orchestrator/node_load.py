@@ -50,7 +50,7 @@ class NodeLoad:
         """
         if has_ended(status):
             is_failure = status.state in ("failed", "rejected")
-            if is_failure and now - timestamp(status.since) < FAILURES_REMEMBERED_S:
+            if is_failure and now - timestamp(status.since) - status.clock_lag_s < FAILURES_REMEMBERED_S:
                 self.failures[task.service, task.specs] += 1
             return
         if task.is_wanted:

@@ -121,7 +121,8 @@ def may_restart(plan: ServiceTaskPlanner, slot: Slot, task: TaskRecord) -> bool:
         return False
     if not policy.max_attempts:
         return True
-    since = timestamp(status.since) - policy.window / NANOSECONDS if policy.window else 0.0
+    ended = timestamp(status.since) + status.clock_lag_s
+    since = ended - policy.window / NANOSECONDS if policy.window else 0.0
     alike = [other for other in plan.slots[slot] if other.specs == task.specs]
     restarts = [other for other in alike[1:] if timestamp(other.created) >= since]
     return len(restarts) < policy.max_attempts

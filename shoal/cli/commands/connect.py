@@ -22,7 +22,8 @@ from shoal.cli.output import name_option, print_next_step
 def command(store: tuple[str, ...], certificates: Path | None, name: str) -> None:
     """Connect to a swarm on other machines. HOST:PORT is the address of its etcd.
 
-    Afterwards, all commands work as with a cluster on this machine, also for nodes that join later.
+    Afterwards, the commands work as with a cluster on this machine, also for nodes that join later.
+    docs/machines.md lists what Shoal refuses.
 
     \b
     shoal connect 10.0.0.1:2379 --certificates certificates/bench --name classroom

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import math
 import time
+from collections.abc import Iterator
+from datetime import datetime
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -78,18 +82,24 @@ def _print_logs(hosts: list[Host], *, follow: bool, tail: int | None, level: str
 
 def _read_new_lines(hosts: list[Host], wanted: tuple[str, ...]) -> list[dict[str, Any]]:
     """Read the log lines added since the last call; return those of the ``wanted`` levels, sorted by time."""
-    lines: list[dict[str, Any]] = []
+    lines: list[tuple[float, dict[str, Any]]] = []
     for host in list(hosts):
         try:
-            lines += map(read, host.logs.read_new_lines())
+            lines += _with_times(host, [read(text) for text in host.logs.read_new_lines()])
         except ClusterError as error:
             if len(hosts) == 1:
                 raise
             click.echo(f"{error}. Its log is missing.", err=True)
             hosts.remove(host)
-    return sorted(
-        (line for line in lines if line["level"] in wanted), key=lambda line: str(line["timestamp"])
-    )
+    return [line for _, line in sorted(lines, key=itemgetter(0)) if line["level"] in wanted]
+
+
+def _with_times(host: Host, lines: list[dict[str, Any]]) -> Iterator[tuple[float, dict[str, Any]]]:
+    """Yield each line with its time on this machine's clock. Plain output has no time, and comes first."""
+    offset_s = host.clock.wall_offset_s()
+    for line in lines:
+        stamp = line["timestamp"]
+        yield datetime.fromisoformat(stamp).timestamp() + offset_s if stamp else -math.inf, line
 
 
 def _print_lines(lines: list[dict[str, Any]], as_json: bool) -> None:

@@ -93,7 +93,7 @@ def pause(node: str, lasts: float | None, name: str) -> None:
     lifecycle.kill_pause_or_resume_node(name, node, "pause")
     _print_outcome_and_next_step(f"{node} is frozen{_duration_suffix(lasts)}.", f"resume {node}", name)
     if lasts is not None and _wait_while_node_condition_holds(
-        name, node, lambda entry: entry.is_paused, lasts
+        name, node, lambda entry: entry.is_paused or entry.state == "silent", lasts
     ):
         lifecycle.kill_pause_or_resume_node(name, node, "resume")
 

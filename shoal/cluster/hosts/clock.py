@@ -38,7 +38,7 @@ class HostClock:
     def add_reading(self, reading: ClockReading, wall_time: float) -> None:
         """Record a reading, and the host's Unix time at the same moment."""
         with self._lock:
-            self._wall_offset_s = wall_time - reading.host_time
+            self._wall_offset_s = reading.received - wall_time
             if len(self._readings) >= READINGS_MAX:
                 del self._readings[1::2]
             bisect.insort(self._readings, reading)
@@ -63,7 +63,6 @@ class HostClock:
         """Return the latest time here at which the host's clock can have shown a time."""
         return self.bounds(host_time)[1]
 
-    def from_wall_time(self, wall_time: float) -> float:
-        """Translate a Unix time of the host, as its log has it."""
-        offset_s = time.time() - time.monotonic() if self._wall_offset_s is None else self._wall_offset_s
-        return self.latest(wall_time - offset_s)
+    def wall_offset_s(self) -> float:
+        """Return what turns a Unix time of the host's log into this machine's monotonic time."""
+        return time.monotonic() - time.time() if self._wall_offset_s is None else self._wall_offset_s

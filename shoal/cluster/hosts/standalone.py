@@ -33,7 +33,8 @@ from shoal.cluster.live import node_processes
 from shoal.cluster.live.operator_ports import listen_for_operators
 from shoal.cluster.log_files import NodeLogFollower
 from shoal.cluster.processes import fork, identify_process
-from shoal.cluster.record import ClusterTimedOut, NodeEntry
+from shoal.cluster.record import ClusterError, ClusterTimedOut, NodeEntry
+from shoal.cluster.supervisor_client import log_tail
 from shoal.linux import syscalls
 from shoal.machine import timeouts
 from shoal.node.config import NodeConfig
@@ -108,11 +109,11 @@ class HostSupervisor:
 
         self._node = self._fork(partial(process.run, self._entry.config, ready=report_ready))
         self._entry.process, self._entry.state = identify_process(self._node), "starting"
-        self._is_end_expected = False
 
     def _on_node_ready(self) -> None:
         os.read(self._readiness, 1)
         config, self._entry.state = self._entry.config, "ready"
+        self._is_end_expected = False  # only now: after a restart that fails, the operator can try again
         (config.directory / node_processes.PAUSED).unlink(missing_ok=True)
         # Not earlier: a node that joins with a token gets its certificate during its start.
         if not self._server and (listening := listen_for_operators(config)) is not None:
@@ -178,14 +179,16 @@ class _SupervisorClient:
             node_processes.stop(self.order("expect the end"))
             self._wait_for_state("dead")
             self.order("start")
-            self._wait_for_state("ready")
+            if (entry := self._wait_for_state("ready", "dead")).state == "dead":
+                raise ClusterError(f"{entry.config.name} did not start: {log_tail(entry.config.log_path)}")
 
-    def _wait_for_state(self, state: str) -> None:
+    def _wait_for_state(self, *states: str) -> NodeEntry:
         deadline = timeouts.Deadline()
-        while (entry := self.order("report")).state != state:
+        while (entry := self.order("report")).state not in states:
             if deadline.is_over():
                 raise ClusterTimedOut(f"{entry.config.name} has not restarted in time: {timeouts.REMEDY}")
             time.sleep(timeouts.STEP_S / 5)
+        return entry
 
 
 def _serve(listening: socket.socket, config: NodeConfig, connection: Connection) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import datetime
 
@@ -26,6 +27,8 @@ class NodeCrashLogScanner:
 
     def __init__(self, cluster: Cluster, *, is_new: bool, hosts: Mapping[str, Host] | None = None) -> None:
         self._hosts = hosts or open_hosts(cluster)
+        self._threads = ThreadPoolExecutor(len(self._hosts)) if cluster.is_remote else None
+        """The run waits for each scan, so other machines are asked at the same time."""
         self._crashes = NodeCrashCollector()
         self._unread = [entry.config.name for entry in cluster.nodes if entry.state == "elsewhere"]
         unread = ", ".join(self._unread)
@@ -50,10 +53,11 @@ class NodeCrashLogScanner:
 
         Lines are missed if a log is rotated twice between two calls.
         """
-        for node, host in self._hosts.items():
-            for fields in map(read, self._read_new_lines(node)):
+        logs = (self._threads.map if self._threads else map)(self._read_new_lines, self._hosts)
+        for (node, host), lines in zip(self._hosts.items(), list(logs), strict=True):
+            for fields in map(read, lines):
                 if fields["timestamp"]:  # otherwise it is plain output, not a log record
-                    at = host.clock.from_wall_time(datetime.fromisoformat(fields["timestamp"]).timestamp())
+                    at = datetime.fromisoformat(fields["timestamp"]).timestamp() + host.clock.wall_offset_s()
                     self._crashes.record_event(at, node, fields["event"], fields)
                     self._record_timeout_or_replaced_image(node, fields)
 

@@ -98,7 +98,8 @@ def check_cluster_fits_scenario(scenario: model.Scenario, cluster: str) -> None:
             )
     for entry in entries:
         if reason := entry.why_not_running() or entry.no_access:
-            raise _unplayable_error(reason)
+            removal = f'. If it is gone for good: "docker node rm --force {entry.config.name}"'
+            raise _unplayable_error(reason + (removal if entry.state == "silent" else ""))
 
 
 def check_machines_fit_scenario(

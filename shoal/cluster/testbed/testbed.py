@@ -7,6 +7,7 @@ and starts the nodes that it killed.
 from __future__ import annotations
 
 import asyncio
+import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -139,7 +140,9 @@ class LiveTestbed:
             problems = await self._clean_up()
         else:
             problems = await await_uninterrupted(self._clean_up())
-        if problems:
+        if problems and any(host.failure for host in self.hosts.values()):  # the run's result says so
+            sys.stderr.writelines(f"Left on the cluster: {problem}\n" for problem in problems)
+        elif problems:
             changed = f"the cluster is not as it was before: {problems[0]}"
             raise ClusterError(self.crash_logs.full_disk or changed)
 
