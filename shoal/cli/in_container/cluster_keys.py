@@ -13,7 +13,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 from shoal.cli.in_container.host import MANAGERS
-from shoal.cli.in_container.layout import CERTIFIED_SUBNET
+from shoal.cli.in_container.layout import CERTIFIED_SUBNET, STORE_NAME
 from shoal.cluster.authority import (
     CLOCK_BACK_S,
     create_certificate_authority,
@@ -26,7 +26,7 @@ from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
 from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, CertificateSubject, Part
 
 ETCD = "etcd"
-ETCD_NAMES = (SERVER_NAME, "shoal-store", "etcd-1", "etcd-2", "etcd-3")
+ETCD_NAMES = (SERVER_NAME, STORE_NAME, "etcd-1", "etcd-2", "etcd-3")
 
 
 def provide_keys(own: Path, hosts: Path, etcd: Path, subnet: IPv4Network, now: float) -> None:

@@ -31,11 +31,16 @@ def can_connect(name: str) -> bool:
 
 def is_connected(name: str) -> bool:
     """Return whether the cluster of this name is the hosts' containers now."""
+    return connected_cluster(name) is not None
+
+
+def connected_cluster(name: str) -> Cluster | None:
+    """Return the last record of the cluster of this name, if it is the hosts' containers."""
     try:
         cluster = load(name) if can_connect(name) else None
     except ClusterError:
-        return False  # each command that needs the record reports this
-    return cluster is not None and cluster.etcd_endpoints == (os.environ[STORE_VARIABLE],)
+        return None  # each command that needs the record reports this
+    return cluster if cluster and cluster.etcd_endpoints == (os.environ[STORE_VARIABLE],) else None
 
 
 def connect() -> tuple[Cluster, str]:

@@ -7,7 +7,7 @@ import sys
 import time
 from pathlib import Path
 
-from shoal.cli.in_container.layout import CERTIFIED_SUBNET, HOST_KEYS, HOSTS_NAME, subnet_around
+from shoal.cli.in_container.layout import CERTIFIED_SUBNET, HOST_KEYS, HOSTS_NAME, STORE_NAME, subnet_around
 from shoal.cluster.record import METRICS_PASSWORD, NODES_MAX, ClusterError
 from shoal.machine import timeouts
 from shoal.node.config import CONTROL_PORT, ConfigError
@@ -32,7 +32,7 @@ def main() -> None:
 
 def _discover_settings() -> dict[str, str]:
     """Return the settings that differ between hosts. Raises ClusterError, ConfigError, OSError."""
-    address = discover_node_address([f"{HOSTS_NAME}:{CONTROL_PORT}"])
+    address = discover_node_address([f"{neighbor}:{CONTROL_PORT}" for neighbor in (HOSTS_NAME, STORE_NAME)])
     project = os.environ.get("SHOAL_NODE_CLUSTER", "")
     settings = resolve_auto_settings(
         {"cluster": project, "underlay_address": address, "name": AUTO, "lan_address": AUTO}

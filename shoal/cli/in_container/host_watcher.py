@@ -1,6 +1,7 @@
 """Follows the hosts' containers from the console: whether they have joined, and which ports they publish.
 
-It finds them through Docker's name server, so published ports also work while etcd does not.
+Docker's name server knows the hosts before they join. But `docker network connect` does not restore their
+common name, so the addresses that the cluster knows count as well.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ import asyncio
 import socket
 
 from shoal.advice.suggestions import DEFAULT_CLUSTER
-from shoal.cli.in_container.compose_hosts import is_connected
+from shoal.cli.in_container.compose_hosts import connected_cluster
 from shoal.cli.in_container.layout import HOSTS_NAME, console_keys
 from shoal.cli.in_container.published_ports import LocalhostPorts
 from shoal.cluster.record import BENCH
@@ -48,7 +49,12 @@ class HostWatcher:
         async with asyncio.TaskGroup() as group:
             while True:
                 addresses = await asyncio.to_thread(_addresses_of_running_hosts)
-                self._opens_ports = is_connected(DEFAULT_CLUSTER)  # `shoal down` frees them
+                cluster = connected_cluster(DEFAULT_CLUSTER)
+                self._opens_ports = cluster is not None  # `shoal down` frees them
+                if cluster is not None:
+                    addresses |= {entry.config.underlay_address for entry in cluster.nodes}
+                for status in filter(None, self._statuses.values()):
+                    addresses |= {member.underlay_address for member in status.members}
                 for address in addresses - followers.keys():
                     followers[address] = group.create_task(self._follow(address))
                 for address in followers.keys() - addresses:

@@ -7,8 +7,8 @@ from pathlib import Path
 
 STORE_VARIABLE = "SHOAL_COMPOSE_STORE"
 """The variable with host:port of etcd. It is set only in a console whose hosts are containers."""
-CONSOLE_NAME, HOSTS_NAME = "shoal-console", "shoal-hosts"
-"""DNS names in the network underlay. The second has the address of each running host."""
+CONSOLE_NAME, HOSTS_NAME, STORE_NAME = "shoal-console", "shoal-hosts", "shoal-store"
+"""DNS names in the network underlay, each with the addresses of all running containers of its kind."""
 HOST_KEYS, ETCD_KEYS = Path("/run/shoal/host-keys"), Path("/run/shoal/etcd-keys")
 """Volumes that only the console can write."""
 BROKER = Path("/run/shoal/broker")

@@ -16,6 +16,8 @@ UP, ENTER = "docker compose up --wait", "docker compose exec shoal bash"
 """The README has these two commands."""
 HOST, UNDERLAY = "shoal-cluster-node", "shoal-cluster_underlay"
 KEYS = "/var/lib/shoal/cluster-keys"
+GATEWAY_BRIDGE = "172.18.0.0/16"
+"""A subnet inside each host. A container's packets to these addresses never leave the host."""
 IDENTITIES = "on 1 node inspect -f '{{.ID}} {{.Description.Hostname}} {{.Status.Addr}}' node-1 node-2 node-3"
 READ = "on 3 run --rm --network kept redis timeout 3 redis-cli -h store get color"
 
@@ -23,6 +25,12 @@ READ = "on 3 run --rm --network kept redis timeout 3 redis-cli -h store get colo
 def address_of(console: Console, container: str) -> str:
     form = f'{{{{(index .NetworkSettings.Networks "{UNDERLAY}").IPAddress}}}}'
     return console.project.docker("inspect", "--format", form, container).strip()
+
+
+def _start_again_outside(console: Console, subnet: str, settings: str = "") -> None:
+    """`down` and `up`, while another network has this subnet."""
+    console.outside.run(f"docker compose down; docker network create --subnet {subnet} other")
+    console.outside.run(f"trap 'docker network rm other' EXIT; {settings} {UP}")
 
 
 def comes_up(console: Console) -> str:
@@ -55,7 +63,7 @@ def has_few_rights(console: Console) -> str:
 
 def refuses_strangers(console: Console) -> str:
     """Hosts get their gateway for this, so that a container reaches the ports, and TLS must refuse it."""
-    console.outside.run(f"SHOAL_NODE_INTERNET=true {UP}")
+    _start_again_outside(console, GATEWAY_BRIDGE, "SHOAL_NODE_INTERNET=true")
     host, etcd = address_of(console, f"{HOST}-2"), address_of(console, "shoal-cluster-etcd-1-1")
     curl = "curl -sk -m 10 -o /dev/null -w 'connections %{num_connects} status %{http_code}'"
     grpc = "--http2 -d '' -H 'TE: trailers' -H 'Content-Type: application/grpc'"
@@ -131,8 +139,7 @@ def keeps_hosts_that_change_addresses(console: Console) -> str:
     subnet = console.outside.run(
         f"docker network inspect -f '{{{{(index .IPAM.Config 0).Subnet}}}}' {UNDERLAY}"
     )
-    console.outside.run(f"docker compose down; docker network create --subnet {subnet.strip()} other")
-    console.outside.run(f"trap 'docker network rm other' EXIT; {UP}")
+    _start_again_outside(console, subnet.strip())
     console.expect(console.run(IDENTITIES) == identities, "the hosts are the same", identities)
     console.soon(READ, "(?m)^red$")
     console.shows("on 2 run --rm mine cat /mark", "built")
