@@ -188,8 +188,30 @@ def complete_oci_config(config: str, network: str, place: str) -> None:
     ]
     for number, mount in enumerate(indirect):
         _stage_mount_source(mount, f"{place}.{number}")
+    sysfs = next((mount for mount in content["mounts"] if mount["type"] == "sysfs"), None)
+    if sysfs is not None and os.path.ismount("/sys") and os.statvfs("/sys").f_flag & os.ST_RDONLY:
+        _stage_sysfs(sysfs, network, f"{place}.{len(indirect)}")
     _make_working_directory(content)
     file.write_text(json.dumps(content))
+
+
+def _stage_sysfs(mount: dict[str, Any], network: str, place: str) -> None:
+    """Mount a read-only sysfs of the network namespace at ``place``, for crun to bind.
+
+    Where /sys is read-only, as in Docker, the kernel refuses crun's own mount. crun would then bind this
+    machine's /sys, which lists the wrong network interfaces.
+    """
+    os.mkdir(place)
+    flags = syscalls.MS_RDONLY | syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC
+    with open("/proc/thread-self/ns/net", "rb") as own, open(network, "rb") as wanted:
+        syscalls.setns(wanted.fileno(), syscalls.CLONE_NEWNET)
+        try:
+            syscalls.mount("sysfs", place, "sysfs", flags)
+        except PermissionError:
+            return  # parts of /sys are hidden, so only crun's way is left
+        finally:
+            syscalls.setns(own.fileno(), syscalls.CLONE_NEWNET)
+    mount.update(type="bind", source=place, options=["bind", "ro", "nosuid", "nodev", "noexec"])
 
 
 def _make_working_directory(config: dict[str, Any]) -> None:
