@@ -42,7 +42,7 @@ x-passed-on: &passed-on # if you set them
   SHOAL_NODE_REGISTRY_MIRROR:
   SHOAL_NODE_INSECURE_REGISTRIES:
 
-x-health: &health {interval: 30s, timeout: 20s, start_period: 300s, start_interval: 1s}
+x-health: &health {interval: 10s, timeout: 20s, start_period: 300s, start_interval: 1s}
 
 x-etcd: &etcd
   <<: *service

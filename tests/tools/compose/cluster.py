@@ -121,7 +121,7 @@ def bears_the_faults_of_docker(console: Console) -> str:
     console.outside.soon("curl -fsS localhost:8081", "Server address")
     console.outside.run("docker compose kill etcd-1")
     console.soon("on 2 network create -d overlay two")
-    console.outside.run(UP)
+    console.outside.soon(UP)  # after a pause, Docker says "unhealthy" until its next check
     return "docker kill, pause and network disconnect: node-2 is down, and returns; etcd-1 can be lost"
 
 
