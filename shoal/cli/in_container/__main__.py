@@ -23,7 +23,7 @@ from collections import Counter
 from functools import partial
 from pathlib import Path
 
-from shoal.advice.suggestions import DEFAULT_CLUSTER, SCRIPT
+from shoal.advice.suggestions import DEFAULT_CLUSTER, SCRIPT, suggested_command
 from shoal.cli.in_container import certificates, compose_hosts, layout
 from shoal.cli.in_container.cluster_keys import provide_keys
 from shoal.cli.in_container.host_watcher import HostWatcher
@@ -94,7 +94,8 @@ async def _serve_compose_hosts() -> None:
         await asyncio.sleep(POLL_S)
     _, page = await asyncio.to_thread(compose_hosts.connect)
     print(f"See the cluster in your browser: {page}", file=sys.stderr)
-    _report_ready('docker commands go to node-1. "shoal up -d" prints the address of the live page.')
+    again = suggested_command("up -d")
+    _report_ready(f'docker commands go to node-1. "{again}" prints the address of the live page.')
     await watching
 
 

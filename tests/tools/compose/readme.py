@@ -16,6 +16,7 @@ from tests.tools.compose.terminal import Console, block_of
 from tests.tools.compose.whole import README_PRINTS
 
 ETCD_IMAGE = "quay.io/coreos/etcd:v3.5.17"
+REGISTRY = "172.17.0.1:5000"
 FUSE_DEVICE = os.makedev(10, 229)
 EXPORT = 'export PATH="$PWD/.venv/bin:$PATH"\n'
 
@@ -105,6 +106,19 @@ def watches_data_folders(console: Console) -> str:
     return "data folders say what they need; with FUSE, a power failure loses writes, also on the hosts"
 
 
+def pulls_an_image(console: Console) -> str:
+    """The registry runs on the machine of the engine, which has no way out."""
+    console.outside.shows(
+        "echo '{version: 0.1, storage: {filesystem: {rootdirectory: ../registry}}, http: {addr: \":5000\"}}' "
+        '>../registry.yaml; docker-registry serve ../registry.yaml &>/dev/null & trap "kill $!" EXIT\n'
+        f"SHOAL_NODE_INTERNET=true SHOAL_NODE_INSECURE_REGISTRIES='[\"{REGISTRY}\"]' {UP}\n"
+        f"docker tag {SERVICES} 127.0.0.1:5000/etcd; docker push 127.0.0.1:5000/etcd\n"
+        f"docker compose exec --index 3 node docker run --rm {REGISTRY}/etcd etcd --version",
+        *("Pull complete", "etcd Version"),
+    )
+    return "node-3 pulls an image from a registry, and runs it"
+
+
 SCENES = (
     runs_a_cluster,
     tries_and_plays,
@@ -112,4 +126,5 @@ SCENES = (
     starts_labs,
     installs_packages,
     watches_data_folders,
+    pulls_an_image,
 )
