@@ -65,7 +65,7 @@ def carries_requests(console: Console) -> str:
 
 def _requests_a_second(terminal: Terminal) -> float:
     terminal.run("on 1 network create -d overlay --attachable app; on 1 run -d --name db --network app redis")
-    client = "on 2 run --rm --network app redis"
+    client = "on 2 run --rm --network app host"  # the image redis has no redis-benchmark
     terminal.soon(f"{client} redis-cli -h db ping", "PONG")
     outputs = [terminal.run(f"{client} redis-benchmark -h db -t set -n 100000 --csv") for _ in range(ROUNDS)]
     return median(float(re.findall(r'"SET","([\d.]+)"', said)[0]) for said in outputs)
