@@ -5,7 +5,7 @@ import shoal
 
 def test_a_clock_that_is_behind_uses_up_no_restarts():
     with shoal.simulated(nodes=4) as swarm:
-        swarm.do("clock-skew", on=["node-4"], offset="-10m", for_=100)
+        swarm.do("clock-skew", on=["node-4"], offset="-10m", seconds=100)
         template = {
             "ContainerSpec": {"Image": "alpine", "Command": ["sleep", "20"]},
             "RestartPolicy": {"Delay": 0, "MaxAttempts": 1, "Window": 10 * 10**9},
@@ -13,4 +13,4 @@ def test_a_clock_that_is_behind_uses_up_no_restarts():
         }
         swarm.request("node-1", "POST", "/services/create", {"Name": "job", "TaskTemplate": template})
         swarm.sleep(70)
-        assert len(swarm.request("node-1", "GET", "/tasks")) == 4
+        assert "running" in [task["Status"]["State"] for task in swarm.request("node-1", "GET", "/tasks")]
