@@ -110,6 +110,7 @@ from .state.unreadable import UnreadableRecordReporter
 from .swarm.address_book import SwarmNameLookup
 from .swarm.key_rotation import OverlayKeyRotator
 from .swarm.membership import Membership
+from .swarm.reachability import PeerReachability
 from .tasks import TaskScope, exception_event_fields
 
 
@@ -151,7 +152,10 @@ class Agent:
             deps.control, self.faults, deps.clock, self.address_book.node_at_control_address
         )
         self.calls = wrap.control(TimedControlRpcTransport(calls, self.call_times))
-        self.membership = Membership(self.swarm_cache, self.config, self.calls)
+        self.peers = PeerReachability(
+            self.config.name, self.swarm_cache, self.calls, deps.clock, self.telemetry
+        )
+        self.membership = Membership(self.swarm_cache, self.config, self.calls, self.peers)
         self.key_rotation = OverlayKeyRotator(
             self.swarm_cache, self.membership, clock, deps.key_rng, self.telemetry, self.config.key_rotation_s
         )
@@ -240,7 +244,7 @@ class Agent:
             config.name, self.caches, self.drivers, ipams, self.telemetry, self.tasks
         )
         self.reconciler = NetworkStateReconciler(
-            config.name, self.caches, self.drivers, self.endpoints, self.zones, self.machine
+            config.name, self.caches, self.drivers, self.endpoints, self.zones, self.machine, self.peers
         )
         self.reconciler.services.failpoint = partial(
             apply_stale_entry_faults, self.faults, self.deps.clock, Plane.BALANCERS
@@ -322,6 +326,7 @@ class Agent:
             self.counters,
             self.balancers,
             self.reconciler.services.balancing,
+            self.peers,
         )
 
     def _build_swarm(self) -> None:

@@ -10,7 +10,7 @@ Each has two complete, independent implementations: node/edge/ (sockets, clocks,
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Awaitable, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Protocol, runtime_checkable
@@ -104,6 +104,12 @@ class ControlRpcTransport(Protocol):
         Return the latest revision that the other node has seen. Raises NodeUnreachable if it does not answer.
         """
 
+    async def check_suspects(self, address: str, *, sender: str, suspects: Sequence[str]) -> Sequence[str]:
+        """Ask the node at ``address`` to call the named nodes; return those that it does not reach.
+
+        The caller must limit the wait. Raises NodeUnreachable, and at once NodeCutOff.
+        """
+
     def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
@@ -129,6 +135,9 @@ class ControlRpcHandler(Protocol):
 
         Return the latest store revision that this node has seen.
         """
+
+    async def on_suspects(self, sender: str, suspects: Sequence[str]) -> Sequence[str]:
+        """Call the named nodes on behalf of ``sender``, and return those that do not answer."""
 
     def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
         """Stream the log of a swarm task's container to another node that has requested it.
@@ -351,6 +360,10 @@ class NullSwarmStoreProvider:
 
 class NodeUnreachable(Exception):
     """The other node did not answer in time."""
+
+
+class NodeCutOff(NodeUnreachable):
+    """A fault stops all traffic with the other node, so that node is not merely slow."""
 
 
 class ConnectionRefused(NodeUnreachable):

@@ -6,14 +6,14 @@ receiver. So a call whose response is lost has still had its effect, as on a rea
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Callable, Coroutine
+from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
 from typing import TypeVar
 
-from ..interfaces import Clock, ControlRpcHandler, ControlRpcTransport, NodeUnreachable
-from .faults import SWARM_PORT, Direction, IpProtocol, TrafficAttributes
-from .kinds import Mode, Plane
+from ..interfaces import Clock, ControlRpcHandler, ControlRpcTransport, NodeCutOff, NodeUnreachable
+from .faults import GOSSIP_PORT, SWARM_PORT, Direction, IpProtocol, TrafficAttributes
+from .kinds import Flows, Loss, Mode, Partition, Plane
 from .table import FaultTable
 
 Answer = TypeVar("Answer")
@@ -42,6 +42,10 @@ class FaultyControlChannel:
     async def announce_revision(self, address: str, *, sender: str, revision: int, timeout_s: float) -> int:
         call = self._inner.announce_revision(address, sender=sender, revision=revision, timeout_s=timeout_s)
         return await self._call_with_faults(address, timeout_s, call)
+
+    async def check_suspects(self, address: str, *, sender: str, suspects: Sequence[str]) -> Sequence[str]:
+        _refuse_if_cut_off(self._table, self._name_of(address), self._clock.now())
+        return await self._inner.check_suspects(address, sender=sender, suspects=suspects)
 
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
@@ -111,6 +115,10 @@ class FaultyControlHandler:
         self._apply_faults(Direction.OUTGOING, sender)
         return own_revision
 
+    async def on_suspects(self, sender: str, suspects: Sequence[str]) -> Sequence[str]:
+        _refuse_if_cut_off(self._table, sender, self._clock.now())
+        return await self._inner.on_suspects(sender, suspects)
+
     def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
         self._apply_faults(Direction.INCOMING, sender)
         return self._inner.on_log_request(sender, wanted)
@@ -127,7 +135,25 @@ class FaultyControlHandler:
             raise refusal(f"a fault cuts {peer} off")
 
 
-def _control_rpc_attributes(table: FaultTable, direction: Direction, peer: str) -> TrafficAttributes:
+def _refuse_if_cut_off(table: FaultTable, peer: str, now: float) -> None:
+    """Raise NodeCutOff if a fault stops all of Docker's gossip with a peer, in either direction.
+
+    Lesser faults do not apply: Docker tries each probe on several paths, and then over TCP.
+    """
+    for direction in (Direction.OUTGOING, Direction.INCOMING):
+        traffic = _control_rpc_attributes(table, direction, peer, GOSSIP_PORT)
+        for active in table.faults_matching_traffic(traffic, now):
+            kind = active.fault.kind
+            is_partition = isinstance(kind, Partition) and kind.flows is Flows.ALL
+            if (is_partition and active.next_blocking_time(now) <= now) or (
+                isinstance(kind, Loss) and kind.rate == 1
+            ):
+                raise NodeCutOff(f"a fault cuts {peer} off")
+
+
+def _control_rpc_attributes(
+    table: FaultTable, direction: Direction, peer: str, port: int = SWARM_PORT
+) -> TrafficAttributes:
     return TrafficAttributes(
-        Plane.CONTROL, direction, peer, node=table.node, protocol=IpProtocol.TCP, ports=(SWARM_PORT,)
+        Plane.CONTROL, direction, peer, node=table.node, protocol=IpProtocol.TCP, ports=(port,)
     )

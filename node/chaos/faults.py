@@ -27,6 +27,8 @@ PORTS_MAX = 64
 """The most ports that a fault may name."""
 SWARM_PORT = 2377
 """The TCP port of joins and of calls between nodes, as faults see it."""
+GOSSIP_PORT = 7946
+"""The port on which Docker's hosts check each other. Faults see the checks of suspects on it."""
 
 _ID = re.compile(r"[a-zA-Z0-9_-]{1,16}")
 

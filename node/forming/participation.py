@@ -93,6 +93,7 @@ class SwarmBackgroundWorkRunner:
             partial(membership.renew_lease, lease_s, clock, self.telemetry), "lease", clock
         )
         tasks.start(membership.probe_other_members(clock, self.rng), "probes")
+        tasks.start_with_restarts(membership.reachability.check_suspects, "suspects", clock)
 
     async def leave_swarm(self, disconnect_containers: Callable[[], Awaitable[None]]) -> None:
         """Leave the swarm: remove this node's endpoints, then end its membership and clear the cache."""

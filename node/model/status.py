@@ -162,5 +162,7 @@ class CheckerState(msgspec.Struct, frozen=True, kw_only=True):
     """Frames that were neither delivered nor counted as dropped: always 0 (node/datapath/counters.py)."""
     back_ends: Mapping[str, Mapping[str, tuple[str, ...]]] = {}
     """Network id -> service -> addresses of its tasks, as the node's balancers know them."""
+    unreachable: tuple[str, ...] = ()
+    """The members whose names, tasks and tunnels the node does not use."""
     records: tuple[StoredItem, ...] = ()
     """The records of the node's own store."""

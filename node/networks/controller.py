@@ -146,18 +146,14 @@ class NetworkController:
         if network.driver != "overlay":
             return []
         nodes = dict.fromkeys(endpoint.node for endpoint in self.network_endpoints(network))
-        members = self._caches["swarm"].view.members
-        return [
-            (f"{name}-{short(members[name].id)}", members[name].lan_address)
-            for name in nodes
-            if name in members
-        ]
+        members = filter(None, map(self._membership.reachability.usable_member, nodes))
+        return [(f"{member.name}-{short(member.id)}", member.lan_address) for member in members]
 
     def services_in_network(self, network: NetworkRecord) -> Sequence[ServiceInNetwork]:
         """Return the services with running tasks in a swarm network, sorted by name."""
-        return (
-            list_services_in_network(self._caches["swarm"].view, network) if network.scope == "swarm" else []
-        )
+        if network.scope != "swarm":
+            return []
+        return list_services_in_network(self._caches["swarm"].view, network, self._membership.reachability)
 
     # -- changes ----------------------------------------------------------------------------------
 

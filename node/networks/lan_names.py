@@ -15,15 +15,17 @@ from ..errors import Unavailable
 from ..model.ids import short
 from ..model.network import NetworkRecord
 from ..state.store_cache import StoreCache
+from ..swarm.reachability import PeerReachability
 
 
 class MacvlanDnsNames:
     """Keeps the DNS zones of swarm-scoped macvlan and ipvlan networks in sync with the swarm's tasks."""
 
-    def __init__(self, node: str, swarm: StoreCache, zones: DnsZoneRegistry) -> None:
+    def __init__(self, node: str, swarm: StoreCache, zones: DnsZoneRegistry, peers: PeerReachability) -> None:
         self._node = node
         self._swarm = swarm
         self._zones = zones
+        self._peers = peers
         self._parts: dict[str, str] = {}
         """Maps the id of each local network to the id of the swarm network from which it was made."""
 
@@ -64,7 +66,7 @@ class MacvlanDnsNames:
             return (), (), False
         status = view.services.task_status(task)
         host = next((member.name for member in view.members.values() if member.id == task.node), "")
-        if status.state != "running" or status.leaving or not host:
+        if status.state != "running" or status.leaving or not self._peers.usable_member(host):
             return (), (), False
         aliases = (
             alias

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from ..model.network import EndpointRecord, NetworkRecord
 from ..model.service import ServiceRecord
 from ..state.view import View
+from ..swarm.reachability import PeerReachability
 
 
 class ServiceInNetwork(NamedTuple):
@@ -21,7 +22,9 @@ class ServiceInNetwork(NamedTuple):
     """Endpoints, and the LAN addresses of their nodes."""
 
 
-def list_services_in_network(view: View, network: NetworkRecord) -> Sequence[ServiceInNetwork]:
+def list_services_in_network(
+    view: View, network: NetworkRecord, peers: PeerReachability
+) -> Sequence[ServiceInNetwork]:
     """Return the services that have running tasks in a network, sorted by name.
 
     If the network also has containers that belong to no service, one extra entry for them comes first.
@@ -29,7 +32,7 @@ def list_services_in_network(view: View, network: NetworkRecord) -> Sequence[Ser
     found: dict[str, list[tuple[EndpointRecord, str]]] = {}
     plain: list[tuple[EndpointRecord, str]] = []
     for endpoint in view.network_endpoints(network.id).values():
-        task, member = view.services.tasks.get(endpoint.task), view.members.get(endpoint.node)
+        task, member = view.services.tasks.get(endpoint.task), peers.usable_member(endpoint.node)
         if task is not None and member is not None and view.services.task_status(task).state == "running":
             found.setdefault(task.service, []).append((endpoint, member.lan_address))
         elif member is not None and not endpoint.task and not endpoint.is_balancer:

@@ -2,8 +2,8 @@
 
 A local network is opened and closed in its driver as its record appears and disappears. A swarm network is
 tracked once this node has an endpoint in it: endpoints on live nodes become DNS names and overlay peers, and
-tasks become load balancer back ends. The entries of a dead node are removed at once. Every second, stale
-endpoint records of this node and of removed nodes are deleted.
+tasks become load balancer back ends. The entries of a dead or unreachable node are removed at once. Every
+second, stale endpoint records of this node and of removed nodes are deleted.
 
 Changes are applied synchronously with the view, so code that waits for a store revision also sees its
 effects.
@@ -27,6 +27,7 @@ from ..state import keys, transactions
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
 from ..swarm import node_changes
+from ..swarm.reachability import PeerReachability
 from .endpoints import EndpointLifecycle
 from .lan_names import MacvlanDnsNames
 from .service_directory import ServiceDiscoveryUpdater
@@ -44,6 +45,7 @@ class NetworkStateReconciler:
     _endpoints: EndpointLifecycle
     _zones: DnsZoneRegistry
     _machine: HostNetworkHardware
+    _peers: PeerReachability
 
     def __post_init__(self) -> None:
         self._own = self._caches["local"]
@@ -51,7 +53,7 @@ class NetworkStateReconciler:
         self._followed: dict[str, None] = {}
         """Ids of the swarm's networks in which this node has, or once had, an endpoint."""
         self.services = ServiceDiscoveryUpdater(self._caches.get("swarm", self._own), self._zones)
-        self._lan_names = MacvlanDnsNames(self._node, self._swarm, self._zones)
+        self._lan_names = MacvlanDnsNames(self._node, self._swarm, self._zones, self._peers)
         self._by_kind: dict[type, Callable[[Any, Any], None]] = {
             NetworkRecord: self._on_network_changed,
             Member: self._on_member_changed,
@@ -69,6 +71,7 @@ class NetworkStateReconciler:
         """The handler for each type of record in the swarm's store. It takes (before, after)."""
         self._own.listeners.append(self._on_local_changes)
         self._swarm.listeners.append(self._on_swarm_changes)
+        self._peers.listeners.append(self._on_reachability_changed)
 
     # -- the node's own networks ------------------------------------------------------------------
 
@@ -127,6 +130,14 @@ class NetworkStateReconciler:
             for endpoint in view.endpoints_on_node(after.name).values():
                 self._add_endpoint(endpoint)
 
+    def _on_reachability_changed(self, node: str) -> None:
+        """Remove or restore a member's endpoints. It stays on the LAN, which is only a cable."""
+        view = self._swarm.view
+        update = self._remove_endpoint if node in self._peers.unreachable else self._add_endpoint
+        for endpoint in view.endpoints_on_node(node).values():
+            update(endpoint)
+        self._lan_names.refresh_task_names(view.services.tasks)
+
     def _start_tracking_network(self, network_id: str) -> None:
         """Start tracking a swarm network's DNS names and overlay peers, now that this node has joined it."""
         view = self._swarm.view
@@ -145,7 +156,7 @@ class NetworkStateReconciler:
             return
         if endpoint.network not in self._followed:
             return
-        member = self._swarm.view.members.get(endpoint.node)
+        member = self._peers.usable_member(endpoint.node)
         if member is None:
             return
         self._add_dns_names(endpoint)
@@ -163,8 +174,8 @@ class NetworkStateReconciler:
         self._lan_names.refresh_task_names(tasks)
         for task in view.services.tasks_with_endpoints(tasks):
             for endpoint in view.services.task_endpoints(task).values():
-                is_living = endpoint.node == self._node or endpoint.node in view.members
-                if is_living and endpoint.network in self._followed:
+                is_usable = endpoint.node == self._node or self._peers.usable_member(endpoint.node)
+                if is_usable and endpoint.network in self._followed:
                     self._add_dns_names(endpoint)
 
     def _remove_endpoint(self, endpoint: EndpointRecord) -> None:

@@ -6,7 +6,7 @@ These wrappers go around those of node/chaos/, so injected delays are measured t
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import AsyncGenerator, Awaitable, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
 from shoal.kvstore.store import Store
@@ -103,6 +103,9 @@ class TimedControlRpcTransport:
             return await self._inner.announce_revision(
                 address, sender=sender, revision=revision, timeout_s=timeout_s
             )
+
+    async def check_suspects(self, address: str, *, sender: str, suspects: Sequence[str]) -> Sequence[str]:
+        return await self._inner.check_suspects(address, sender=sender, suspects=suspects)
 
     def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float

@@ -35,6 +35,7 @@ from ..stack.balancing_sandbox import LoadBalancerSandbox
 from ..state import keys
 from ..state.store_cache import StoreCache
 from ..swarm.membership import MemberHealth, Membership
+from ..swarm.reachability import PeerReachability
 from .balancing import back_end_addresses
 from .balancing import balancer_table_rows as balancing_rows
 
@@ -198,6 +199,7 @@ class InvariantStateReader:
     counters: Counters
     balancers: BalancerSandboxManager
     balancing: Mapping[str, LoadBalancerSandbox]
+    reachability: PeerReachability
 
     def read(self) -> CheckerState:
         """Return the node's in-memory state for invariant checks, without the records of its local store."""
@@ -225,6 +227,7 @@ class InvariantStateReader:
             published=tuple(sorted({(p.protocol, p.host_port) for c in containers for p in c.state.ports})),
             unaccounted=self.counters.unaccounted_frame_count(),
             back_ends=back_end_addresses(self.balancing),
+            unreachable=tuple(self.reachability.unreachable),
         )
 
     async def read_state_and_store_records(self) -> CheckerState:

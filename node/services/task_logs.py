@@ -137,5 +137,8 @@ class NodeControlRpcHandler:
     def on_revision_announced(self, sender: str, revision: int) -> int:
         return self.membership.on_revision_announced(sender, revision)
 
+    async def on_suspects(self, sender: str, suspects: Sequence[str]) -> Sequence[str]:
+        return await self.membership.reachability.check_for_other_member(suspects)
+
     def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
         return self.logs.answer(sender, wanted)

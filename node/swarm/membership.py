@@ -4,7 +4,8 @@ The node renews its lease after each third of the TTL. If the lease has expired,
 or could not reach the store, the node joins again with a new lease.
 
 A live member has a key attached to a lease. When the key is gone, the other nodes stop forwarding to that
-node, but it keeps its endpoints and addresses.
+node, but it keeps its endpoints and addresses. A node does the same with a member that it cannot reach
+(reachability.py).
 """
 
 from __future__ import annotations
@@ -28,6 +29,7 @@ from ..state import keys
 from ..state.codec import encode
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
+from .reachability import PeerReachability
 from .roll_call import QuorumProber
 
 PROBE_INTERVAL_S = 1.0
@@ -60,7 +62,13 @@ class Membership:
     The same object is reused when the node leaves one swarm and joins another.
     """
 
-    def __init__(self, cache: StoreCache, config: NodeConfig, control: ControlRpcTransport) -> None:
+    def __init__(
+        self,
+        cache: StoreCache,
+        config: NodeConfig,
+        control: ControlRpcTransport,
+        reachability: PeerReachability,
+    ) -> None:
         lan_address = config.lan_address.partition("/")[0]
         self.record = NodeRecord(
             id="", name=config.name, role="worker", created=NEVER, lan_address=lan_address
@@ -81,6 +89,7 @@ class Membership:
         self.public_key = b""
         """The key with which other nodes seal secrets for this node."""
         self.health: dict[str, MemberHealth] = {}
+        self.reachability = reachability
         self.newest_announced = 0
         self.removed = False
         """A manager has removed this node; it can join again when it is restarted."""
@@ -248,6 +257,9 @@ class Membership:
                 except NodeUnreachable:
                     health.failures += 1
                     health.round_trip_s = None
+                    self.reachability.suspect(other.name)
+                else:
+                    self.reachability.record_answer(other.name)
                 if self.is_member_alive(other.name):
                     self._roll_call.record_probe(other, answered=not health.failures)
 

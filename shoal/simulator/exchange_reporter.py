@@ -7,7 +7,7 @@ so a report shows what the node sees, including the errors that faults cause.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 
 from shoal.kvstore.errors import StoreError, WriteOutcomeUnknown
@@ -123,6 +123,9 @@ class TracingControlClient:
         return await self._reporter.await_and_trace_request(
             self._node_name_at(address), "announce", f"revision {revision}", call
         )
+
+    async def check_suspects(self, address: str, *, sender: str, suspects: Sequence[str]) -> Sequence[str]:
+        return await self._inner.check_suspects(address, sender=sender, suspects=suspects)
 
     def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float

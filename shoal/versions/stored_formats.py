@@ -88,7 +88,7 @@ RECORD = VersionedFormat(1, _SAME_SHOAL)
 """Each JSON value in etcd and in state.db."""
 CLUSTER = VersionedFormat(2, "stop the cluster with the Shoal that started it")
 """cluster.json. It has all settings of its nodes, so a new setting needs a new version."""
-RECORDING = VersionedFormat(3, _SAME_SHOAL)
+RECORDING = VersionedFormat(4, _SAME_SHOAL)
 """The first line of a recording, and of a saved moment. See also cluster/simulated/old_recordings/."""
 JOINED_SWARM = VersionedFormat(1, _SAME_SHOAL)
 """swarm.json. It also covers the certificates beside it."""

@@ -133,7 +133,7 @@ def test_recordings_that_cannot_be_played_are_refused(place):
     with place.cluster("lab start 1 --as Ada"):
         assert place.json("home/old/cluster.json")[MARK] == 2
         start = (home / "saved/start.jsonl").read_text()
-        assert json.loads(start.partition("\n")[0])[MARK] == 3
+        assert json.loads(start.partition("\n")[0])[MARK] == 4
         unknown = '[0.5,{"type":"Teleport"}]\n'
         (home / "saved/odd.jsonl").write_text(start + unknown)
         content = make_newer(home / "saved/new.jsonl")
@@ -144,7 +144,7 @@ def test_recordings_that_cannot_be_played_are_refused(place):
         never = '[9.0,{"type":"Chosen","values":{"id of a ghost":"1"},"stored":["id of a ghost"]}]\n'
         (home / "saved/other.jsonl").write_text(start + never)
         assert "the id of a ghost was 1, and is missing now" in place.refusal("rewind other")
-        newer = NEWER.replace("up to 1", "up to 3")
+        newer = NEWER.replace("up to 1", "up to 4")
         assert newer in place.refusal("rewind new")
         assert newer in place.refusal("save new")
         assert (home / "saved/new.jsonl").read_bytes() == content

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from typing import Any
 
 import grpc
@@ -12,7 +12,7 @@ from shoal.machine import timeouts
 
 from ...chaos.control import RpcDroppedByFault
 from ...errors import Unavailable
-from ...interfaces import Clock, ConnectionRefused, ControlRpcHandler, NodeUnreachable, Telemetry
+from ...interfaces import Clock, ConnectionRefused, ControlRpcHandler, NodeCutOff, NodeUnreachable, Telemetry
 from ...rpc.v1 import node_pb2, node_pb2_grpc
 from ..tls.credentials import ReloadingTlsCredentials
 from ..tls.handshake_errors import check_tls_handshake
@@ -59,6 +59,13 @@ class GrpcControlTransport:
         response = await self._call_peer_rpc(address, "Announce", request, timeout_s)
         return int(response.revision)
 
+    async def check_suspects(self, address: str, *, sender: str, suspects: Sequence[str]) -> Sequence[str]:
+        request = node_pb2.CheckSuspectsRequest(sender=sender, suspects=suspects)
+        response = await self._call_peer_rpc(address, "CheckSuspects", request, None)
+        if response.is_cut_off:
+            raise NodeCutOff(f"a fault cuts {address} off")
+        return tuple(response.unreached)
+
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float
     ) -> AsyncGenerator[bytes, None]:
@@ -84,7 +91,7 @@ class GrpcControlTransport:
         """Close all connections."""
         await self._channels.close()
 
-    async def _call_peer_rpc(self, address: str, method: str, request: Any, timeout_s: float) -> Any:
+    async def _call_peer_rpc(self, address: str, method: str, request: Any, timeout_s: float | None) -> Any:
         async with self._channels.borrow_channel(address) as channel:
             try:
                 return await getattr(node_pb2_grpc.NodeServiceStub(channel), method)(
@@ -136,6 +143,14 @@ class NodeService:
         except NodeUnreachable as fault:
             await self._abort_call_blocked_by_fault(fault, context)
         return node_pb2.AnnounceResponse(revision=revision)
+
+    async def CheckSuspects(self, request: Any, context: Any) -> Any:  # noqa: N802 - likewise
+        answers = await self._handler_for_sender(request.sender, context)
+        try:
+            unreached = await answers.on_suspects(request.sender, tuple(request.suspects))
+        except NodeCutOff:
+            return node_pb2.CheckSuspectsResponse(is_cut_off=True)
+        return node_pb2.CheckSuspectsResponse(unreached=unreached)
 
     async def ReadLog(self, request: Any, context: Any) -> AsyncIterator[Any]:  # noqa: N802 - likewise
         answers = await self._handler_for_sender(request.sender, context)

@@ -39,6 +39,7 @@ LEVEL_OF = {
     "broker.away": "warning",
     "record.unreadable": "warning",
     "member.lapsed": "warning",
+    "member.unreachable": "warning",
     "member.removed": "warning",
     "member.store_away": "warning",
     "member.gone": "warning",

@@ -309,7 +309,7 @@ class CheckerStateRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class CheckerStateResponse(_message.Message):
-    __slots__ = ("revision", "store_connected", "zones", "running", "endpoints", "taken", "published", "unaccounted", "records", "back_ends")
+    __slots__ = ("revision", "store_connected", "zones", "running", "endpoints", "taken", "published", "unaccounted", "records", "back_ends", "unreachable")
     REVISION_FIELD_NUMBER: _ClassVar[int]
     STORE_CONNECTED_FIELD_NUMBER: _ClassVar[int]
     ZONES_FIELD_NUMBER: _ClassVar[int]
@@ -320,6 +320,7 @@ class CheckerStateResponse(_message.Message):
     UNACCOUNTED_FIELD_NUMBER: _ClassVar[int]
     RECORDS_FIELD_NUMBER: _ClassVar[int]
     BACK_ENDS_FIELD_NUMBER: _ClassVar[int]
+    UNREACHABLE_FIELD_NUMBER: _ClassVar[int]
     revision: int
     store_connected: bool
     zones: _containers.RepeatedCompositeFieldContainer[Zone]
@@ -330,7 +331,8 @@ class CheckerStateResponse(_message.Message):
     unaccounted: int
     records: _containers.RepeatedCompositeFieldContainer[StoredItem]
     back_ends: _containers.RepeatedCompositeFieldContainer[Zone]
-    def __init__(self, revision: _Optional[int] = ..., store_connected: _Optional[bool] = ..., zones: _Optional[_Iterable[_Union[Zone, _Mapping]]] = ..., running: _Optional[_Iterable[str]] = ..., endpoints: _Optional[_Iterable[bytes]] = ..., taken: _Optional[_Iterable[_Union[NodePort, _Mapping]]] = ..., published: _Optional[_Iterable[_Union[NodePort, _Mapping]]] = ..., unaccounted: _Optional[int] = ..., records: _Optional[_Iterable[_Union[StoredItem, _Mapping]]] = ..., back_ends: _Optional[_Iterable[_Union[Zone, _Mapping]]] = ...) -> None: ...
+    unreachable: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, revision: _Optional[int] = ..., store_connected: _Optional[bool] = ..., zones: _Optional[_Iterable[_Union[Zone, _Mapping]]] = ..., running: _Optional[_Iterable[str]] = ..., endpoints: _Optional[_Iterable[bytes]] = ..., taken: _Optional[_Iterable[_Union[NodePort, _Mapping]]] = ..., published: _Optional[_Iterable[_Union[NodePort, _Mapping]]] = ..., unaccounted: _Optional[int] = ..., records: _Optional[_Iterable[_Union[StoredItem, _Mapping]]] = ..., back_ends: _Optional[_Iterable[_Union[Zone, _Mapping]]] = ..., unreachable: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Zone(_message.Message):
     __slots__ = ("network", "names")

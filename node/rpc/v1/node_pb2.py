@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16node/rpc/v1/node.proto\x12\x0bnode.rpc.v1\"\x1e\n\x0cProbeRequest\x12\x0e\n\x06sender\x18\x01 \x01(\t\"\x0f\n\rProbeResponse\"3\n\x0f\x41nnounceRequest\x12\x0e\n\x06sender\x18\x01 \x01(\t\x12\x10\n\x08revision\x18\x02 \x01(\x03\"$\n\x10\x41nnounceResponse\x12\x10\n\x08revision\x18\x01 \x01(\x03\"0\n\x0eReadLogRequest\x12\x0e\n\x06sender\x18\x01 \x01(\t\x12\x0e\n\x06wanted\x18\x02 \x01(\x0c\" \n\x0fReadLogResponse\x12\r\n\x05lines\x18\x01 \x01(\x0c\x32\xde\x01\n\x0bNodeService\x12>\n\x05Probe\x12\x19.node.rpc.v1.ProbeRequest\x1a\x1a.node.rpc.v1.ProbeResponse\x12G\n\x08\x41nnounce\x12\x1c.node.rpc.v1.AnnounceRequest\x1a\x1d.node.rpc.v1.AnnounceResponse\x12\x46\n\x07ReadLog\x12\x1b.node.rpc.v1.ReadLogRequest\x1a\x1c.node.rpc.v1.ReadLogResponse0\x01\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x16node/rpc/v1/node.proto\x12\x0bnode.rpc.v1\"\x1e\n\x0cProbeRequest\x12\x0e\n\x06sender\x18\x01 \x01(\t\"\x0f\n\rProbeResponse\"3\n\x0f\x41nnounceRequest\x12\x0e\n\x06sender\x18\x01 \x01(\t\x12\x10\n\x08revision\x18\x02 \x01(\x03\"$\n\x10\x41nnounceResponse\x12\x10\n\x08revision\x18\x01 \x01(\x03\"8\n\x14\x43heckSuspectsRequest\x12\x0e\n\x06sender\x18\x01 \x01(\t\x12\x10\n\x08suspects\x18\x02 \x03(\t\">\n\x15\x43heckSuspectsResponse\x12\x11\n\tunreached\x18\x01 \x03(\t\x12\x12\n\nis_cut_off\x18\x02 \x01(\x08\"0\n\x0eReadLogRequest\x12\x0e\n\x06sender\x18\x01 \x01(\t\x12\x0e\n\x06wanted\x18\x02 \x01(\x0c\" \n\x0fReadLogResponse\x12\r\n\x05lines\x18\x01 \x01(\x0c\x32\xb6\x02\n\x0bNodeService\x12>\n\x05Probe\x12\x19.node.rpc.v1.ProbeRequest\x1a\x1a.node.rpc.v1.ProbeResponse\x12G\n\x08\x41nnounce\x12\x1c.node.rpc.v1.AnnounceRequest\x1a\x1d.node.rpc.v1.AnnounceResponse\x12V\n\rCheckSuspects\x12!.node.rpc.v1.CheckSuspectsRequest\x1a\".node.rpc.v1.CheckSuspectsResponse\x12\x46\n\x07ReadLog\x12\x1b.node.rpc.v1.ReadLogRequest\x1a\x1c.node.rpc.v1.ReadLogResponse0\x01\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -39,10 +39,14 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_ANNOUNCEREQUEST']._serialized_end=139
   _globals['_ANNOUNCERESPONSE']._serialized_start=141
   _globals['_ANNOUNCERESPONSE']._serialized_end=177
-  _globals['_READLOGREQUEST']._serialized_start=179
-  _globals['_READLOGREQUEST']._serialized_end=227
-  _globals['_READLOGRESPONSE']._serialized_start=229
-  _globals['_READLOGRESPONSE']._serialized_end=261
-  _globals['_NODESERVICE']._serialized_start=264
-  _globals['_NODESERVICE']._serialized_end=486
+  _globals['_CHECKSUSPECTSREQUEST']._serialized_start=179
+  _globals['_CHECKSUSPECTSREQUEST']._serialized_end=235
+  _globals['_CHECKSUSPECTSRESPONSE']._serialized_start=237
+  _globals['_CHECKSUSPECTSRESPONSE']._serialized_end=299
+  _globals['_READLOGREQUEST']._serialized_start=301
+  _globals['_READLOGREQUEST']._serialized_end=349
+  _globals['_READLOGRESPONSE']._serialized_start=351
+  _globals['_READLOGRESPONSE']._serialized_end=383
+  _globals['_NODESERVICE']._serialized_start=386
+  _globals['_NODESERVICE']._serialized_end=696
 # @@protoc_insertion_point(module_scope)

@@ -45,6 +45,11 @@ class NodeServiceStub:
                 request_serializer=node_dot_rpc_dot_v1_dot_node__pb2.AnnounceRequest.SerializeToString,
                 response_deserializer=node_dot_rpc_dot_v1_dot_node__pb2.AnnounceResponse.FromString,
                 _registered_method=True)
+        self.CheckSuspects = channel.unary_unary(
+                '/node.rpc.v1.NodeService/CheckSuspects',
+                request_serializer=node_dot_rpc_dot_v1_dot_node__pb2.CheckSuspectsRequest.SerializeToString,
+                response_deserializer=node_dot_rpc_dot_v1_dot_node__pb2.CheckSuspectsResponse.FromString,
+                _registered_method=True)
         self.ReadLog = channel.unary_stream(
                 '/node.rpc.v1.NodeService/ReadLog',
                 request_serializer=node_dot_rpc_dot_v1_dot_node__pb2.ReadLogRequest.SerializeToString,
@@ -71,6 +76,13 @@ class NodeServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def CheckSuspects(self, request, context):
+        """CheckSuspects follows a missed probe. It asks whether a node answers, and whether that node reaches others.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ReadLog(self, request, context):
         """ReadLog returns the log of a container of a service, in chunks. Only managers may call it. The initial
         metadata arrives at once.
@@ -91,6 +103,11 @@ def add_NodeServiceServicer_to_server(servicer, server):
                     servicer.Announce,
                     request_deserializer=node_dot_rpc_dot_v1_dot_node__pb2.AnnounceRequest.FromString,
                     response_serializer=node_dot_rpc_dot_v1_dot_node__pb2.AnnounceResponse.SerializeToString,
+            ),
+            'CheckSuspects': grpc.unary_unary_rpc_method_handler(
+                    servicer.CheckSuspects,
+                    request_deserializer=node_dot_rpc_dot_v1_dot_node__pb2.CheckSuspectsRequest.FromString,
+                    response_serializer=node_dot_rpc_dot_v1_dot_node__pb2.CheckSuspectsResponse.SerializeToString,
             ),
             'ReadLog': grpc.unary_stream_rpc_method_handler(
                     servicer.ReadLog,
@@ -153,6 +170,33 @@ class NodeService:
             '/node.rpc.v1.NodeService/Announce',
             node_dot_rpc_dot_v1_dot_node__pb2.AnnounceRequest.SerializeToString,
             node_dot_rpc_dot_v1_dot_node__pb2.AnnounceResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def CheckSuspects(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/node.rpc.v1.NodeService/CheckSuspects',
+            node_dot_rpc_dot_v1_dot_node__pb2.CheckSuspectsRequest.SerializeToString,
+            node_dot_rpc_dot_v1_dot_node__pb2.CheckSuspectsResponse.FromString,
             options,
             channel_credentials,
             insecure,

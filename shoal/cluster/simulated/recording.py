@@ -18,6 +18,7 @@ from shoal.versions.stored_formats import FIRST, MARK, RECORDING, UnknownFormat
 
 RECORDING_BYTES_MAX = 64 << 20
 FIRST_WITH_RESULTS = 3
+FIRST_WITH_UNREACHABLE_MEMBERS = 4
 
 
 class InitialState(msgspec.Struct, frozen=True, kw_only=True):
@@ -37,6 +38,8 @@ class InitialState(msgspec.Struct, frozen=True, kw_only=True):
     earlier_inputs: int | None = None
     """The number of leading inputs that were recorded in format version 1; None if it began in a later one.
     """
+    inputs_before_version_4: int | None = None
+    """The number of leading inputs during which hosts kept the members that they could not reach."""
 
 
 class Ask(msgspec.Struct, frozen=True, tag=True):
@@ -172,4 +175,7 @@ def read(path: Path) -> tuple[InitialState, list[Timed]]:
     if (version := int(msgspec.json.decode(first).get(MARK, FIRST))) < FIRST_WITH_RESULTS:
         earlier = len(inputs) if version == FIRST else initial.earlier_inputs
         initial = msgspec.structs.replace(initial, is_migrated=True, earlier_inputs=earlier)
+    if version < FIRST_WITH_UNREACHABLE_MEMBERS:
+        count = sum(not isinstance(entry, Result) for _, entry in inputs)
+        initial = msgspec.structs.replace(initial, inputs_before_version_4=count)
     return initial, inputs

@@ -112,6 +112,10 @@ class Simulation:
             world.new_rng = lambda node, part: RecordedRng(f"{world.seed}/{part}", self.choices, node)
             if initial.is_migrated:
                 old_recordings.apply_legacy_behavior(world, initial.earlier_inputs, lambda: self._applied)
+            if (old_inputs := initial.inputs_before_version_4) is not None:
+                world.listeners.append(
+                    old_recordings.KeepUnreachableMembers(lambda: self._applied <= old_inputs)
+                )
 
         self.world, self.testbed = await open_simulation(
             initial.seed,

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant, ProblemKey
+from shoal.scenario.invariants.invariant import SETTLE_S, PeerEntriesInvariant, ProblemKey
 from shoal.scenario.invariants.snapshot import NodeSnapshot, SwarmSnapshot
 
 
-class BalancerBackendsInvariant(ConvergenceInvariant):
+class BalancerBackendsInvariant(PeerEntriesInvariant):
     """Checks each node's load balancer backends, which it derives from its own view, against the store."""
 
     name = "balanced"
@@ -18,7 +18,7 @@ class BalancerBackendsInvariant(ConvergenceInvariant):
     )
     within_s = SETTLE_S
 
-    def find_mismatches(
+    def compare_entries(
         self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]
     ) -> dict[ProblemKey, str]:
         running = _running_task_addresses(snapshot)

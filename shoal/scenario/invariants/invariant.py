@@ -8,7 +8,7 @@ the frames that it has seen, so every run creates its own instances.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import ClassVar, NamedTuple
 
 from shoal.judge.verdict import Finding
@@ -134,6 +134,38 @@ class ConvergenceInvariant(Invariant):
         return self.violations_past_grace_period(
             snapshot.at, self.find_mismatches(snapshot, connected_fault_free_nodes(snapshot))
         )
+
+
+class PeerEntriesInvariant(ConvergenceInvariant):
+    """Checks the entries that nodes keep for each other's endpoints.
+
+    A node must treat a member that it cannot reach like a dead one. That excuses missing entries only while
+    one of the two has a fault, or the member does not run.
+    """
+
+    def compare_entries(
+        self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]
+    ) -> dict[ProblemKey, str]:
+        """Return the mismatches of nodes that must have the entries of exactly ``snapshot.members``."""
+        raise NotImplementedError
+
+    def find_mismatches(
+        self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]
+    ) -> dict[ProblemKey, str]:
+        healthy = {node.name for node in nodes_without_faults(snapshot)}
+        by_excused: dict[frozenset[str], list[NodeSnapshot]] = {}
+        for node in nodes:
+            excused = frozenset(name for name in node.unreachable if not {name, node.name} <= healthy)
+            by_excused.setdefault(excused, []).append(node)
+        mismatches: dict[ProblemKey, str] = {}
+        for excused, group in by_excused.items():
+            seen = snapshot
+            if excused:
+                seen = replace(
+                    snapshot, members=tuple(name for name in snapshot.members if name not in excused)
+                )
+            mismatches |= self.compare_entries(seen, group)
+        return mismatches
 
 
 def connected_fault_free_nodes(snapshot: SwarmSnapshot) -> list[NodeSnapshot]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable, Iterator, Mapping
 
-from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant, ProblemKey
+from shoal.scenario.invariants.invariant import SETTLE_S, PeerEntriesInvariant, ProblemKey
 from shoal.scenario.invariants.snapshot import (
     SWARM,
     EndpointSnapshot,
@@ -20,7 +20,7 @@ Zones = dict[str, dict[str, tuple[str, ...]]]
 """Network id -> name -> sorted addresses."""
 
 
-class DnsInvariant(ConvergenceInvariant):
+class DnsInvariant(PeerEntriesInvariant):
     """Compares each node's DNS zones with the endpoints, tasks and services in the store."""
 
     name = "names"
@@ -35,7 +35,7 @@ class DnsInvariant(ConvergenceInvariant):
         self._made_of: tuple[object, ...] = ()
         self._expected: Zones = {}
 
-    def find_mismatches(
+    def compare_entries(
         self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]
     ) -> dict[ProblemKey, str]:
         networks = {network.id: network.name for network in snapshot.networks}

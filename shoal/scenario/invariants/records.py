@@ -275,6 +275,7 @@ def node_snapshot(
         tables=tables,
         names=state.zones,
         back_ends=state.back_ends,
+        unreachable=state.unreachable,
         running=state.running,
         endpoints=tuple(endpoint_snapshot(endpoint) for endpoint in state.endpoints),
         ports=state.taken,

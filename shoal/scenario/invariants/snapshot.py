@@ -159,6 +159,8 @@ class NodeSnapshot:
     """The host ports that its running containers publish."""
     back_ends: Mapping[str, Mapping[str, tuple[str, ...]]] = field(default_factory=dict)
     """Network id -> service -> addresses of the tasks to which it sends connections."""
+    unreachable: tuple[str, ...] = ()
+    """The members whose names, tasks and tunnels it does not use."""
     drops: Mapping[str, int] = field(default_factory=dict)
     unaccounted: int = 0
     """Frames that were neither delivered nor counted as dropped: always 0, if the node has no bug."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network
 
-from shoal.scenario.invariants.invariant import SETTLE_S, ConvergenceInvariant, ProblemKey
+from shoal.scenario.invariants.invariant import SETTLE_S, PeerEntriesInvariant, ProblemKey
 from shoal.scenario.invariants.snapshot import ForwardingTablesSnapshot, NodeSnapshot, SwarmSnapshot
 
 
@@ -22,7 +22,7 @@ class Subnet:
     """The network has several subnets. Then every node has a router, which is not in the store."""
 
 
-class ForwardingTableInvariant(ConvergenceInvariant):
+class ForwardingTableInvariant(PeerEntriesInvariant):
     """Compares each node's forwarding and neighbor tables of overlay networks with the store."""
 
     name = "tables"
@@ -41,7 +41,7 @@ class ForwardingTableInvariant(ConvergenceInvariant):
         self._agreed: dict[tuple[str, str], tuple[ForwardingTablesSnapshot, Subnet]] = {}
         """The (tables, subnet) pairs that matched last time. Unchanged objects are not compared again."""
 
-    def find_mismatches(
+    def compare_entries(
         self, snapshot: SwarmSnapshot, nodes: Iterable[NodeSnapshot]
     ) -> dict[ProblemKey, str]:
         self._refresh_subnets(snapshot)
@@ -67,7 +67,7 @@ class ForwardingTableInvariant(ConvergenceInvariant):
 
     def _refresh_subnets(self, snapshot: SwarmSnapshot) -> None:
         made_of = snapshot.networks, snapshot.endpoints, snapshot.members
-        if any(now is not before for now, before in zip(made_of, self._made_of, strict=True)):
+        if made_of != self._made_of:
             self._made_of, self._subnets, self._vnis = made_of, _overlay_subnets_by_vni(snapshot), {}
             for vni, subnet in self._subnets.items():
                 for node in subnet.macs:

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from msgspec.structs import replace
 
 from shoal.node.chaos import kinds
-from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope, peers_cut_off_from
+from shoal.node.chaos.faults import GOSSIP_PORT, Direction, FaultInjectionRequest, Scope, peers_cut_off_from
 from shoal.node.chaos.kinds import Flows, Plane
 from shoal.node.errors import InvalidParameter
 from shoal.scenario.schema import model
@@ -26,7 +26,6 @@ _ONE_WAY = {
     Plane.TRACKING: Direction.OUTGOING,
     Plane.BALANCERS: Direction.OUTGOING,
 }
-GOSSIP_PORT = 7946
 CLOCK_ADVICE = "Play it on virtual time, or skew only a host's own clock: on: [node-2], planes: [clock]"
 
 

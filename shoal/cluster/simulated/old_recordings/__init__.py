@@ -1,8 +1,8 @@
-"""Supports replaying the recordings of older Shoal versions (formats 1 and 2), which hold only inputs.
+"""Supports replaying the recordings of older Shoal versions.
 
-The inputs refer to ids and addresses that depended on the seed, and on the old latencies and node behaviour,
-so those must be reproduced. The first replay rewrites the recording with its results. Later formats store the
-results, and need nothing from this package.
+Formats 1 and 2 hold only inputs. Those refer to ids and addresses that depended on the seed, and on the old
+latencies and node behaviour, so those must be reproduced. The first replay rewrites the recording with its
+results. Up to format 3, hosts also kept using the members that they could not reach.
 """
 
 from __future__ import annotations
@@ -10,9 +10,10 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from shoal.cluster.simulated.old_recordings.first_rules import LegacyBehaviorPatcher
+from shoal.node.agent import Agent
 from shoal.simulator.latencies import Timing
 from shoal.simulator.transport import Latency, Transport
-from shoal.simulator.world import World, rng_for_component
+from shoal.simulator.world import World, WorldListener, rng_for_component
 
 TIMING = Timing(transport=Latency(0.000_05, 0.000_05), store=Latency(0.001, 0.0), watch=Latency(0.0, 0.0))
 
@@ -28,3 +29,19 @@ def apply_legacy_behavior(world: World, first_inputs: int | None, applied: Calla
     world.transport = Transport(world.clock, rng_for_component(world.seed, "fabric"), TIMING.transport)
     if first_inputs is not None:
         world.listeners.append(LegacyBehaviorPatcher(lambda: applied() < first_inputs))
+
+
+class KeepUnreachableMembers(WorldListener):
+    """Keeps nodes from suspecting each other, as up to Shoal 0.5.0, as long as ``applies()`` is true."""
+
+    def __init__(self, applies: Callable[[], bool]) -> None:
+        self._applies = applies
+
+    def on_agent_created(self, node: str, agent: Agent) -> None:
+        today = agent.peers.suspect
+
+        def suspect(name: str) -> None:
+            if not self._applies():
+                today(name)
+
+        agent.peers.suspect = suspect  # type: ignore[method-assign]

@@ -1,0 +1,179 @@
+"""Decides which members this node cannot reach, so that it stops using their names, tasks and tunnels.
+
+Docker decides this by gossip, without its managers (memberlist: state.go, probeNode; moby:
+libnetwork/networkdb). Shoal follows the same rules, but each node decides for itself:
+
+* A member that misses a probe is a suspect. It is checked in rounds: directly, and then through other
+  members. So it stays as long as a third member reaches both sides.
+* A check needs a request and a response, so a cut in one direction counts like a cut in both.
+* A suspect that misses MISSES_MAX rounds in a row is unreachable, until it answers again.
+
+A member that is only slow must stay. So a timeout counts only while this node has no store, in which the
+member's lease would show whether it lives. The timeout also grows with the machine's load.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import random
+from collections.abc import Callable, Iterable, Sequence
+from enum import Enum, auto
+
+from shoal.machine import timeouts
+
+from ..interfaces import Clock, ControlRpcTransport, NodeCutOff, NodeUnreachable, Telemetry
+from ..model.member import Member
+from ..state.store_cache import StoreCache
+from ..state.view import Changes
+
+ROUND_S = 0.5, 1.0
+"""The range of a round's duration. With a fixed one, all rounds could meet one phase of a flapping cut."""
+MISSES_MAX = 13
+"""So many rounds take about 10 seconds. Rounds are counted, because time also passes in a stall."""
+TIMEOUT_S = 1.5
+RELAYS = 3
+"""The number of random members that a round asks to check the suspects (memberlist: IndirectChecks)."""
+SUSPECTS_MAX = 256
+"""The most members that one round checks."""
+RETRIES = 3
+"""The unreachable members that a round checks. Once one is back, the next round checks them all."""
+
+
+class NoAnswer(Enum):
+    """Says what it means that a member has not answered a check."""
+
+    MISS = auto()
+    MAYBE_SLOW = auto()
+
+
+class PeerReachability:
+    """Checks the members that have missed a probe, and keeps the list of unreachable members."""
+
+    def __init__(
+        self, node: str, cache: StoreCache, control: ControlRpcTransport, clock: Clock, telemetry: Telemetry
+    ) -> None:
+        self._node = node
+        self._cache = cache
+        self._control = control
+        self._clock = clock
+        self._telemetry = telemetry
+        self.unreachable: dict[str, None] = {}
+        """The names of the members that this node does not use."""
+        self.listeners: list[Callable[[str], None]] = []
+        """Called with a member's name when it has become unreachable, or reachable again."""
+        self._misses: dict[str, int] = {}
+        """The rounds that each suspect has missed. Unreachable members remain suspects."""
+        self._last_relay: dict[str, str] = {}
+        """For each member that was reached indirectly, the member through which that worked."""
+        self._has_suspects = asyncio.Event()
+        self._is_healing = False
+        cache.listeners.append(self._forget_departed_members)
+
+    def usable_member(self, name: str) -> Member | None:
+        """Return the named member, or None if it is dead or unreachable."""
+        return None if name in self.unreachable else self._cache.view.members.get(name)
+
+    def suspect(self, name: str) -> None:
+        """Start checking a member, because it has not answered."""
+        if name != self._node and name in self._cache.view.members:
+            self._misses.setdefault(name, 0)
+            self._has_suspects.set()
+
+    def record_answer(self, name: str) -> None:
+        """Record that a member has answered, directly or through another member."""
+        self._misses.pop(name, None)
+        if name in self.unreachable:
+            del self.unreachable[name]
+            self._is_healing = True
+            self._announce("member.reachable", name)
+
+    def _record_miss(self, name: str) -> None:
+        if name in self._misses and name not in self.unreachable:
+            self._misses[name] += 1
+            if self._misses[name] >= MISSES_MAX:
+                self.unreachable[name] = None
+                self._announce("member.unreachable", name)
+
+    def _announce(self, event: str, name: str) -> None:
+        self._telemetry.emit(event, member=name)
+        for listener in self.listeners:
+            listener(name)
+
+    def _forget_departed_members(self, changes: Changes) -> None:
+        if self._misses or self._last_relay:
+            for change in changes.of_record_types(Member):
+                if isinstance(change.before, Member) and change.after is None:
+                    for table in (self._misses, self._last_relay, self.unreachable):
+                        table.pop(change.before.name, None)
+
+    async def check_suspects(self) -> None:
+        """Check the suspects in rounds, until cancelled."""
+        await self._has_suspects.wait()
+        rng = random.Random(self._node)  # draws from the node's rng would change the ids that a seed gives
+        while True:
+            next_round_at = self._clock.now() + rng.uniform(*ROUND_S)
+            await self._check_once(rng)
+            await self._clock.sleep(max(0.0, next_round_at - self._clock.now()))
+            if not self._misses:
+                self._has_suspects.clear()
+                await self._has_suspects.wait()
+
+    async def _check_once(self, rng: random.Random) -> None:
+        retries = _sample(rng, self.unreachable, SUSPECTS_MAX if self._is_healing else RETRIES)
+        self._is_healing = False
+        suspects = [*retries, *(name for name in self._misses if name not in self.unreachable)]
+        if not (missing := await self._check_directly(suspects[:SUSPECTS_MAX])):
+            return
+        trusted = [
+            name for name in self._cache.view.members if name not in self._misses and name != self._node
+        ]
+        proven = {self._last_relay.get(name) for name in missing}
+        relays = list(
+            dict.fromkeys([*(name for name in trusted if name in proven), *_sample(rng, trusted, RELAYS)])
+        )
+        answers = await asyncio.gather(*(self._ask(relay, missing) for relay in relays))
+        for relay, answer in zip(relays, answers, strict=True):
+            if not isinstance(answer, NoAnswer):
+                for name in missing:
+                    if name not in answer and name in self._misses:
+                        self._last_relay[name] = relay
+                        self.record_answer(name)
+        if NoAnswer.MISS in answers:  # many may be cut off, and random probes would find them only slowly
+            for name in trusted:
+                self.suspect(name)
+        if NoAnswer.MAYBE_SLOW not in answers:
+            for name in missing:
+                self._record_miss(name)
+
+    async def check_for_other_member(self, suspects: Sequence[str]) -> Sequence[str]:
+        """Check another member's suspects, and return those that this node does not reach either."""
+        members = self._cache.view.members
+        unchecked = [name for name in suspects if name in members and name not in self._misses]
+        await self._check_directly(unchecked[:SUSPECTS_MAX])
+        return [name for name in suspects if name in self._misses or name not in members]
+
+    async def _check_directly(self, names: Sequence[str]) -> list[str]:
+        """Call members at the same time, and return those that have certainly missed the call."""
+        answers = await asyncio.gather(*(self._ask(name, ()) for name in names))
+        return [name for name, answer in zip(names, answers, strict=True) if answer is NoAnswer.MISS]
+
+    async def _ask(self, name: str, suspects: Sequence[str]) -> Sequence[str] | NoAnswer:
+        """Call a member, record whether it answers, and return the ``suspects`` that it does not reach."""
+        if (member := self._cache.view.members.get(name)) is None:
+            return NoAnswer.MAYBE_SLOW
+        try:
+            async with timeouts.timeout(2 * TIMEOUT_S if suspects else TIMEOUT_S):
+                answer = await self._control.check_suspects(
+                    member.control_address, sender=self._node, suspects=suspects
+                )
+        except (NodeUnreachable, TimeoutError) as error:
+            self.suspect(name)
+            is_certain = isinstance(error, NodeCutOff) or not self._cache.connected
+            return NoAnswer.MISS if is_certain else NoAnswer.MAYBE_SLOW
+        self.record_answer(name)
+        return answer
+
+
+def _sample(rng: random.Random, names: Iterable[str], count: int) -> list[str]:
+    listed = list(names)
+    return rng.sample(listed, min(count, len(listed)))
