@@ -8,6 +8,7 @@ from ..errors import Failed
 from ..model.container import ContainerSpec
 from ..stack.stack import IpStack
 from . import sysctl
+from .kernel_files import FORWARDING, path_of_sysctl
 
 NOT_STARTED = (
     "failed to create task for container: failed to create shim task: OCI runtime create failed: "
@@ -41,8 +42,7 @@ def apply_sysctls(spec: ContainerSpec, stack: IpStack) -> None:
         try:
             sysctl.set_value(stack, name, value)
         except OSError as error:
-            path = f"/proc/sys/{name.replace('.', '/')}"
-            raise Failed(f"{NOT_STARTED}write to {path}: {error.strerror}") from None
+            raise Failed(f"{NOT_STARTED}write to {path_of_sysctl(name)}: {error.strerror}") from None
 
 
 def _sysctls(spec: ContainerSpec) -> dict[str, str]:
@@ -50,5 +50,5 @@ def _sysctls(spec: ContainerSpec) -> dict[str, str]:
 
 
 def _effective_sysctls(spec: ContainerSpec) -> dict[str, str]:
-    known = () if spec.network_mode == "host" else sysctl.FORWARDING
+    known = () if spec.network_mode == "host" else FORWARDING
     return {name: value for name, value in _sysctls(spec).items() if name in known}

@@ -1,6 +1,6 @@
-"""Implements the only sysctls of an emulated container: the switches for IPv4 and IPv6 forwarding.
+"""Shows the sysctls of an emulated container, and sets its switches for IPv4 and IPv6 forwarding.
 
-They can be set with `docker run --sysctl`, with the stub program sysctl, or through the files in /proc/sys.
+Those can be set with `docker run --sysctl`, with the stub program sysctl, or through files in /proc/sys.
 """
 
 from __future__ import annotations
@@ -10,12 +10,12 @@ import re
 
 from ..stack.errors import os_error
 from ..stack.stack import IpStack
+from .kernel_files import FORWARDING, path_of_sysctl, read_file, sysctl_values
 from .options import MissingArgument, UnsupportedUsage, WrongUsage, read
 from .process import Process
 
-FORWARDING = {"net.ipv4.ip_forward": 4, "net.ipv4.conf.all.forwarding": 4, "net.ipv6.conf.all.forwarding": 6}
-"""The IP version of each sysctl."""
-FILES = {f"/proc/sys/{name.replace('.', '/')}": name for name in FORWARDING}
+FILES = {path_of_sysctl(name): name for name in FORWARDING}
+"""The files that can be written."""
 
 
 async def sysctl(process: Process) -> int:
@@ -32,7 +32,7 @@ async def sysctl(process: Process) -> int:
                 check_writable(process)
             except OSError as error:
                 return process.fail(f"sysctl: error setting key '{name}': {error.strerror}")
-        if name not in FORWARDING:
+        if name not in (FORWARDING if is_set else sysctl_values(process)):
             raise UnsupportedUsage(word)
         if is_set:
             try:
@@ -41,7 +41,7 @@ async def sysctl(process: Process) -> int:
                 return process.fail(f"sysctl: write error: {error.strerror}")
         if not (is_set and "-q" in options):
             label = "" if "-n" in options else f"{name} = "
-            process.stdout.write(f"{label}{get_value(stack, name)}\n")
+            process.stdout.write(f"{label}{sysctl_values(process)[name]}\n")
     return 0
 
 
@@ -53,11 +53,6 @@ def _read_config_files(process: Process, names: tuple[str, ...]) -> list[str]:
             raise OSError(f"can't open '{name}': No such file or directory")
         lines += content.decode(errors="replace").splitlines()
     return [setting for line in lines if (setting := re.sub(r"[#;].*|\s", "", line))]
-
-
-def get_value(stack: IpStack, name: str) -> int:
-    """Return the value of an IP forwarding sysctl: 0 or 1."""
-    return int(stack.is_forwarding_enabled(FORWARDING[name]))
 
 
 def set_value(stack: IpStack, name: str, value: str) -> None:
@@ -79,22 +74,3 @@ def check_writable(process: Process) -> None:
         raise os_error(errno.EROFS)
     if not process.is_network_admin:
         raise os_error(errno.EACCES)
-
-
-def read_file(process: Process, name: str) -> bytes | None:
-    """Read a file in the container, including the emulated files in /proc/sys; None if it is missing."""
-    if (path := process.path(name)) in FILES:
-        return f"{get_value(process.sandbox.stack, FILES[path])}\n".encode()
-    content = process.userland.files.read(path)
-    if content is None:
-        report_unemulated_kernel_file(process, path)
-    return content
-
-
-def report_unemulated_kernel_file(process: Process, path: str) -> None:
-    """Report a missing file under /proc or /sys as a feature that Shoal does not emulate.
-
-    Such a file might exist on a real Linux system. Paths outside these two directories are ignored.
-    """
-    if path.startswith(("/proc/", "/sys/")):
-        process.userland.report_gap("the kernel", path)

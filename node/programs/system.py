@@ -10,6 +10,7 @@ from ..model.ids import short
 from ..model.times import parse_duration
 from ..runtime import users
 from ..runtime.signals import SIGTERM
+from .kernel_files import list_kernel_directory, read_file
 from .options import UnsupportedUsage, WrongUsage, read, whole
 from .process import Process
 from .removed import hint_for_removed_stub
@@ -142,9 +143,10 @@ def _evaluate_condition(process: Process, words: tuple[str, ...]) -> bool:
         case ["-n" | "-z" as sign, text]:
             return bool(text) == (sign == "-n")
         case ["-f" | "-d" | "-e" as sign, name]:
-            is_directory = files.is_directory(process.path(name))
-            is_file = files.read(process.path(name)) is not None
-            return (is_directory and sign != "-f") or (is_file and sign != "-d")
+            path = process.path(name)
+            if files.is_directory(path) or list_kernel_directory(process, path):
+                return sign != "-f"
+            return read_file(process, name) is not None and sign != "-d"
         case [first, "=" | "!=" as sign, second]:
             return (first == second) == (sign == "=")
         case [first, sign, second] if sign in _RELATIONS:

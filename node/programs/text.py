@@ -8,10 +8,10 @@ from collections.abc import AsyncIterator
 
 from ..model.pattern import InvalidRegex, compile_regex
 from .files import NoSpaceLeftError
+from .kernel_files import list_kernel_directory, read_file
 from .options import UnsupportedUsage, read
 from .process import Process
 from .shell.expansion import open_writer
-from .sysctl import read_file
 
 ZEROS = bytes(65_536)
 ZEROS_S = 0.000_1
@@ -122,7 +122,9 @@ async def ls(process: Process) -> int:
         if files.is_directory(path):
             for above, entry in map(posixpath.split, files.list_recursively(path)):
                 process.stdout.write(f"{entry}\n" if above == path and entry[0] != "." else "")
-        elif files.read(path) is not None:
+        elif entries := list_kernel_directory(process, path):
+            process.stdout.write("".join(f"{entry}\n" for entry in entries))
+        elif read_file(process, name) is not None:
             process.stdout.write(f"{name}\n")
         else:
             code = process.fail(f"ls: {name}: No such file or directory")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 
+from ..kernel_files import list_kernel_directory
 from ..options import UnsupportedUsage, read, whole
 from ..process import Process
 from ..removed import hint_for_removed_stub
@@ -15,7 +16,7 @@ from .state import BreakOrContinue, ShellExit, ShellState
 async def _builtin_cd(shell: ShellState, process: Process) -> int:
     words = read(process, most=1).words
     path = process.path(words[0] if words else process.environment.get("HOME", "/"))
-    if not process.userland.files.is_directory(path):
+    if not (process.userland.files.is_directory(path) or list_kernel_directory(process, path)):
         return process.fail(f"cd: can't cd to {path}: No such file or directory", 2)
     shell.process.working_directory = path
     return 0

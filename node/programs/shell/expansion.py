@@ -6,7 +6,7 @@ import posixpath
 import re
 from dataclasses import replace
 
-from .. import sysctl
+from .. import kernel_files, sysctl
 from ..process import Process
 from ..streams import Pipe, ProgramOutputStream
 from .grammar import Redirection
@@ -73,7 +73,7 @@ def apply_redirections(shell: ShellState, redirections: tuple[Redirection, ...],
 
 def open_reader(process: Process, name: str) -> Pipe:
     """Open a file for reading. Raises OSError."""
-    content = b"" if name == "/dev/null" else sysctl.read_file(process, name)
+    content = b"" if name == "/dev/null" else kernel_files.read_file(process, name)
     if content is None:
         raise OSError(f"can't open {name}: no such file")
     pipe = Pipe()
@@ -96,7 +96,7 @@ def open_writer(process: Process, name: str, *, is_added: bool) -> ProgramOutput
         stack, key = process.sandbox.stack, sysctl.FILES[path]
         return ProgramOutputStream(lambda data: sysctl.set_value(stack, key, data.decode(errors="replace")))
     if files.is_directory(path) or not files.is_directory(posixpath.dirname(path)):
-        sysctl.report_unemulated_kernel_file(process, path)
+        kernel_files.report_unemulated_kernel_file(process, path)
         raise OSError(f"can't create {name}: nonexistent directory, or a directory itself")
     files.write(path, (files.read(path) or b"") if is_added else b"")
     return ProgramOutputStream(lambda data: files.write(path, (files.read(path) or b"") + data))
