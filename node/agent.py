@@ -20,6 +20,7 @@ from .builder.builder import ImageBuilder
 from .chaos.clock import FaultyClock
 from .chaos.container_ports import ContainerFaultInterceptor
 from .chaos.control import FaultyControlChannel
+from .chaos.cut_peers import follow_cut_peers
 from .chaos.failpoints import apply_dns_faults, apply_published_port_faults, apply_stale_entry_faults
 from .chaos.fast_path_policy import FastPathPolicy
 from .chaos.kinds import Plane
@@ -391,6 +392,7 @@ class Agent:
         await self.formation.rejoin_on_startup(self.deps.store, me.node_id)
         self.tasks.start(self.reconciler.sweep_unused_endpoints(self.clock, self.telemetry), "sweep")
         self.tasks.start(self.compensations.run_undo_loop(), "compensations")
+        self.tasks.start(follow_cut_peers(self.faults, self.peers, self.deps.clock), "cut peers")
         self.tasks.start(self.plugin_discovery.activate_and_notify_plugins(), "plugins")
         await restore_containers(self.container_records, self.instances, self.supervisor, self.clock.wall())
         await self.builder.clean_up_interrupted_builds()

@@ -6,13 +6,14 @@ receiver. So a call whose response is lost has still had its effect, as on a rea
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Callable, Coroutine, Sequence
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
 from typing import TypeVar
 
 from ..interfaces import Clock, ControlRpcHandler, ControlRpcTransport, NodeCutOff, NodeUnreachable
 from .faults import GOSSIP_PORT, SWARM_PORT, Direction, IpProtocol, TrafficAttributes
+from .impairments import FaultApplier
 from .kinds import Flows, Loss, Mode, Partition, Plane
 from .table import FaultTable
 
@@ -135,20 +136,24 @@ class FaultyControlHandler:
             raise refusal(f"a fault cuts {peer} off")
 
 
-def _refuse_if_cut_off(table: FaultTable, peer: str, now: float) -> None:
-    """Raise NodeCutOff if a fault stops all of Docker's gossip with a peer, in either direction.
+def faults_that_cut_off(table: FaultTable, peer: str, now: float) -> Iterator[FaultApplier]:
+    """Yield the faults that would stop all of Docker's gossip with a peer, in either direction.
 
-    Lesser faults do not apply: Docker tries each probe on several paths, and then over TCP.
+    Lesser faults do not count: Docker tries each probe on several paths, and also over TCP.
     """
     for direction in (Direction.OUTGOING, Direction.INCOMING):
         traffic = _control_rpc_attributes(table, direction, peer, GOSSIP_PORT)
         for active in table.faults_matching_traffic(traffic, now):
-            kind = active.fault.kind
-            is_partition = isinstance(kind, Partition) and kind.flows is Flows.ALL
-            if (is_partition and active.next_blocking_time(now) <= now) or (
-                isinstance(kind, Loss) and kind.rate == 1
-            ):
-                raise NodeCutOff(f"a fault cuts {peer} off")
+            match active.fault.kind:
+                case Partition(flows=Flows.ALL) if active.next_blocking_time(now) <= now:
+                    yield active
+                case Loss(rate=1):
+                    yield active
+
+
+def _refuse_if_cut_off(table: FaultTable, peer: str, now: float) -> None:
+    if any(faults_that_cut_off(table, peer, now)):
+        raise NodeCutOff(f"a fault cuts {peer} off")
 
 
 def _control_rpc_attributes(

@@ -108,6 +108,8 @@ class FaultApplier:
         self.matched = self.own_matched = 0
         self.unread = ""
         """Why a fault of calls could not read or hit some calls in its scope."""
+        self.dropped_peers: set[str] = set()
+        """The members that the node has stopped using because of this fault."""
         self._links: dict[LinkKey, float] = {}
         """Per-link state: when the last packet is due, or whether a loss burst is in progress."""
 

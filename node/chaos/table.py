@@ -59,6 +59,8 @@ class FaultCount:
     """The hits and matches that concern the node itself: its calls, store operations, events and clock."""
     unread: str = ""
     """Why a fault of calls could not read or hit some calls in its scope."""
+    dropped_peers: tuple[str, ...] = ()
+    """The members that the node has stopped using because of this fault."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,8 +76,9 @@ class ClockRateAndOffset:
 
 def _fault_hit_counts(active: FaultApplier, *, is_over: bool) -> FaultCount:
     own = active.own_hits, active.own_matched
+    dropped = tuple(sorted(active.dropped_peers))
     return FaultCount(
-        active.fault.id, active.hits, active.matched, is_over, active.number, *own, active.unread
+        active.fault.id, active.hits, active.matched, is_over, active.number, *own, active.unread, dropped
     )
 
 

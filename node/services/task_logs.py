@@ -138,7 +138,7 @@ class NodeControlRpcHandler:
         return self.membership.on_revision_announced(sender, revision)
 
     async def on_suspects(self, sender: str, suspects: Sequence[str]) -> Sequence[str]:
-        return await self.membership.reachability.check_for_other_member(suspects)
+        return await self.membership.reachability.check_for_other_member(sender, suspects)
 
     def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
         return self.logs.answer(sender, wanted)

@@ -145,8 +145,13 @@ class PeerReachability:
             for name in missing:
                 self._record_miss(name)
 
-    async def check_for_other_member(self, suspects: Sequence[str]) -> Sequence[str]:
+    async def check_unreachable(self) -> None:
+        """Check the unreachable members now, without waiting for the next round."""
+        await self._check_directly(list(self.unreachable)[:SUSPECTS_MAX])
+
+    async def check_for_other_member(self, sender: str, suspects: Sequence[str]) -> Sequence[str]:
         """Check another member's suspects, and return those that this node does not reach either."""
+        self.record_answer(sender)
         members = self._cache.view.members
         unchecked = [name for name in suspects if name in members and name not in self._misses]
         await self._check_directly(unchecked[:SUSPECTS_MAX])

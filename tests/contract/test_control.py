@@ -14,7 +14,7 @@ import pytest
 from shoal.node.chaos.control import RpcDroppedByFault
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.grpc.control import GrpcControlTransport
-from shoal.node.interfaces import ControlRpcTransport, NodeUnreachable
+from shoal.node.interfaces import ControlRpcTransport, NodeCutOff, NodeUnreachable
 from shoal.simulator.transport import Transport
 from tests.support.addresses import free_port, some_address
 from tests.support.rpc_nodes import serving
@@ -44,6 +44,11 @@ class Answers:
             raise self.refusal
         self.told.append((sender, revision))
         return self.revision
+
+    async def on_suspects(self, sender: str, suspects: tuple[str, ...]) -> tuple[str, ...]:
+        if self.refusal is not None:
+            raise self.refusal
+        return suspects[1:]
 
     def on_log_request(self, sender: str, wanted: bytes) -> AsyncGenerator[bytes, None]:
         if self.refusal is not None:
@@ -108,6 +113,19 @@ async def test_a_probe_is_heard_and_measured(pair: Pair) -> None:
     round_trip_s = await pair.asking.measure_round_trip(pair.address, sender="node-1", timeout_s=TIMEOUT_S)
     assert 0 < round_trip_s < TIMEOUT_S
     assert answers.probes == ["node-1"]
+
+
+async def test_a_check_of_suspects_tells_a_fault_from_a_node_that_is_gone(pair: Pair) -> None:
+    answers = Answers()
+    pair.answering.serve_control_calls(answers)
+    assert await pair.asking.check_suspects(pair.address, sender="node-1", suspects=("a", "b")) == ("b",)
+    answers.refusal = NodeCutOff()
+    with pytest.raises(NodeCutOff):
+        await pair.asking.check_suspects(pair.address, sender="node-1", suspects=())
+    await pair.stop()
+    with pytest.raises(NodeUnreachable) as raised:
+        await pair.asking.check_suspects(pair.address, sender="node-1", suspects=())
+    assert raised.type is not NodeCutOff
 
 
 async def test_an_announcement_is_answered_with_the_revision_of_the_others_view(pair: Pair) -> None:

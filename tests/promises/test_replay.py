@@ -17,6 +17,7 @@ from shoal.node.containers import containers
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.choices import RecordedRng
 from shoal.node.networks import port_allocator
+from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
 from shoal.node.services import published_ports
 from shoal.node.services.orchestrator.draft import Nodes
 from shoal.node.state import ipam, vni
@@ -195,3 +196,33 @@ def test_an_old_recording_no_longer_depends_on_the_node_once_it_was_opened(tmp_p
     all_changes(monkeypatch)
     with closing(replay(*saved)) as replayed:
         assert set(given(history["state"])) <= set(given(User(replayed).state()))
+
+
+def long_partition(user):
+    user.run(1, "far", "app")
+    request = InjectRequest(duration_s=600, scope={"planes": ["PLANE_DATA", "PLANE_CONTROL"]}, partition={})
+    user.give(recording.Inject("node-2", request.SerializeToString()))
+    user.wait(30)
+    user.run(2, "asker", "app", "getent hosts far")
+
+
+def test_hosts_keep_unreachable_peers_until_a_recording_of_version_3_ends(tmp_path):
+    def found(state, name):
+        return state[f"2/{name}"]["State"]["ExitCode"] == 0
+
+    (initial, entries), state = recorded(long_partition)
+    assert not found(state, "asker")
+    recording.create_recording_file(file := tmp_path / "recording", initial)
+    recording.append(file, *entries)
+    file.write_text(file.read_text().replace('"format_version":4', '"format_version":3'))
+    initial, entries = recording.read(file)
+    with closing(replay(initial, entries)) as replayed:
+        user = User(replayed)
+        assert found(user.state(), "asker")
+        user.wait(30)
+        user.run(2, "later", "app", "getent hosts far")
+        user.wait(10)
+        saved = through_a_file(user, initial)
+    with closing(replay(*saved)) as replayed:
+        state = User(replayed).state()
+    assert (found(state, "asker"), found(state, "later")) == (True, False)

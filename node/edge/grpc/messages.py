@@ -176,6 +176,7 @@ def fault_count_to_protobuf(count: FaultCount) -> Any:
         own_hits=count.own_hits,
         own_matched=count.own_matched,
         unread=count.unread,
+        dropped_peers=count.dropped_peers,
     )
 
 
@@ -183,7 +184,14 @@ def parse_fault_count(message: Any) -> FaultCount:
     """Convert a FaultCount message to the counts of a fault."""
     own = message.own_hits, message.own_matched
     return FaultCount(
-        message.fault_id, message.hits, message.matched, message.is_over, message.number, *own, message.unread
+        message.fault_id,
+        message.hits,
+        message.matched,
+        message.is_over,
+        message.number,
+        *own,
+        message.unread,
+        tuple(message.dropped_peers),
     )
 
 

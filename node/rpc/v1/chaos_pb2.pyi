@@ -290,7 +290,7 @@ class ListResponse(_message.Message):
     def __init__(self, faults: _Optional[_Iterable[_Union[Fault, _Mapping]]] = ..., counts: _Optional[_Iterable[_Union[FaultCount, _Mapping]]] = ...) -> None: ...
 
 class FaultCount(_message.Message):
-    __slots__ = ("fault_id", "hits", "matched", "is_over", "number", "own_hits", "own_matched", "unread")
+    __slots__ = ("fault_id", "hits", "matched", "is_over", "number", "own_hits", "own_matched", "unread", "dropped_peers")
     FAULT_ID_FIELD_NUMBER: _ClassVar[int]
     HITS_FIELD_NUMBER: _ClassVar[int]
     MATCHED_FIELD_NUMBER: _ClassVar[int]
@@ -299,6 +299,7 @@ class FaultCount(_message.Message):
     OWN_HITS_FIELD_NUMBER: _ClassVar[int]
     OWN_MATCHED_FIELD_NUMBER: _ClassVar[int]
     UNREAD_FIELD_NUMBER: _ClassVar[int]
+    DROPPED_PEERS_FIELD_NUMBER: _ClassVar[int]
     fault_id: str
     hits: int
     matched: int
@@ -307,7 +308,8 @@ class FaultCount(_message.Message):
     own_hits: int
     own_matched: int
     unread: str
-    def __init__(self, fault_id: _Optional[str] = ..., hits: _Optional[int] = ..., matched: _Optional[int] = ..., is_over: _Optional[bool] = ..., number: _Optional[int] = ..., own_hits: _Optional[int] = ..., own_matched: _Optional[int] = ..., unread: _Optional[str] = ...) -> None: ...
+    dropped_peers: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, fault_id: _Optional[str] = ..., hits: _Optional[int] = ..., matched: _Optional[int] = ..., is_over: _Optional[bool] = ..., number: _Optional[int] = ..., own_hits: _Optional[int] = ..., own_matched: _Optional[int] = ..., unread: _Optional[str] = ..., dropped_peers: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Fault(_message.Message):
     __slots__ = ("fault_id", "remaining_s", "scope", "hits", "unread", "partition", "loss", "delay", "reorder", "duplicate", "corrupt", "bandwidth", "mtu_limit", "stalled_watch", "clock_skew", "lost_reply", "lost_request", "held_reply", "forged_answer", "delayed_call")

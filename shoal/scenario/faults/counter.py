@@ -204,7 +204,7 @@ def _effect_from_node_counters(fault: Fault, step: FaultStep, subject: SystemUnd
             continue
         packets.add_match_and_hit_counts(count.matched - count.own_matched, count.hits - count.own_hits)
         (
-            calls if _should_count_node_internal_calls(fault, step, share.node, subject) else uncounted
+            calls if _should_count_node_internal_calls(fault, step, share, subject) else uncounted
         ).add_match_and_hit_counts(count.own_matched, count.own_hits)
     if packets.matched or not calls.matched:
         counted, unit, swarm_hits = (
@@ -249,7 +249,7 @@ class _AffectedTrafficTotals:
 
 
 def _should_count_node_internal_calls(
-    fault: Fault, step: FaultStep, node: str, subject: SystemUnderTest
+    fault: Fault, step: FaultStep, share: FaultOnNode, subject: SystemUnderTest
 ) -> bool:
     """Return whether a fault counts as effective if it only affected a node's own calls or clock.
 
@@ -257,6 +257,9 @@ def _should_count_node_internal_calls(
     """
     if not subject.containers or set(fault.planes) <= {*OWN_PLANES} or skews_only_host_clocks(step):
         return True
+    node, dropped = share.node, share.count.dropped_peers if share.count else ()
+    if dropped and (subject.services or (node in fault.hosts and not fault.hosts.isdisjoint(dropped))):
+        return True  # containers have lost each other's names, and their packets no longer meet the fault
     # A node that loses the store, or its lease, takes its containers out of DNS and routing.
     return bool({Plane.STORE, Plane.CLOCK} & {*fault.planes}) and (subject.services or node in fault.hosts)
 

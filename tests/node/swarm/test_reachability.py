@@ -1,0 +1,191 @@
+"""A host stops using the peers that it cannot reach, and only those."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+
+import pytest
+
+import shoal
+from shoal.node.chaos.kinds import BETWEEN_NODES, Delay, Flows, Loss, Mode, Plane
+from shoal.node.swarm.reachability import PeerReachability
+from shoal.simulator.world import World
+from tests.node.forming.test_data_path import close
+from tests.node.services.asking import ask, published
+from tests.node.services.test_names_and_balancing import knock, serve
+from tests.shoal.simulator.breaking import fault, fetch, heal, sandbox
+from tests.shoal.simulator.play import overlay, play, reaches, settle, start
+
+ONE, TWO, THREE, FOUR, FIVE = (f"node-{number}" for number in range(1, 6))
+UNPLUGGED = (*BETWEEN_NODES, Plane.STORE)
+APART, TOGETHER = "12 12 3", "123 123 123"
+
+
+async def start_boxes(world: World) -> list[str]:
+    await overlay(world, "app")
+    return [await start(world, node, f"box-{node}", "app") for node in world.hosts]
+
+
+def known_boxes(world: World, node: str) -> list[str]:
+    """Return the numbers of the hosts whose container has a name on a host."""
+    zones = world.running_agent(node).checker_state.read().zones.values()
+    return [host[5:] for host in world.hosts if any(f"box-{host}" in zone for zone in zones)]
+
+
+def sides(world: World) -> str:
+    return " ".join("".join(known_boxes(world, node)) for node in world.hosts)
+
+
+@pytest.mark.parametrize(
+    ("cut", "expected"),
+    [
+        ({"on": (THREE,)}, APART),
+        ({"on": (THREE,), "planes": UNPLUGGED}, APART),
+        ({"on": (THREE,), "mode": Mode.REJECT}, APART),
+        ({"on": (THREE,), "ports": (2377, 7946)}, APART),
+        ({"groups": ((THREE,), (ONE, TWO)), "one_way": True}, APART),
+        ({"groups": ((ONE, TWO), (THREE,)), "one_way": True}, APART),
+        ({"on": (FOUR, FIVE), "peers": (ONE, TWO, THREE), "planes": UNPLUGGED}, "123 123 123 45 45"),
+        ({"on": (THREE,), "planes": (Plane.STORE,)}, "12 12 123"),
+        ({"planes": (Plane.STORE,)}, TOGETHER),
+        ({"groups": ((ONE,), (THREE,))}, TOGETHER),
+        ({"groups": ((ONE,), (THREE,)), "one_way": True}, TOGETHER),
+        ({"shape": "ring"}, " ".join(["12345"] * 5)),
+        ({"shape": "bridge"}, " ".join(["1234567"] * 7)),
+        ({"on": (THREE,), "planes": (Plane.DATA,)}, TOGETHER),
+        ({"on": (THREE,), "ports": (2377,)}, TOGETHER),
+        ({"on": (THREE,), "flows": Flows.NEW}, TOGETHER),
+        ({"on": (THREE,), "flap": 0.5}, TOGETHER),
+    ],
+)
+def test_the_names_on_each_side_of_a_long_partition(cut: dict, expected: str) -> None:
+    async def scenario(world: World) -> None:
+        await start_boxes(world)
+        await settle(world)
+        before = sides(world)
+        close(world, **cut)
+        await settle(world, 14)
+        for _ in range(10):
+            await settle(world)
+            assert sides(world) == expected
+        for node in world.hosts:
+            heal(world, node)
+        await settle(world, 5 if Plane.STORE in cut.get("planes", ()) else 0.001)
+        assert sides(world) == before
+
+    play(scenario, nodes=len(expected.split()))
+
+
+@pytest.mark.parametrize(
+    ("kind", "expected"), [(Loss(1), APART), (Loss(0.8), TOGETHER), (Delay(3), TOGETHER)]
+)
+def test_only_total_loss_drops_a_host_and_only_while_it_lasts(kind, expected: str) -> None:
+    async def scenario(world: World) -> None:
+        await start_boxes(world)
+        fault(world, THREE, kind, for_s=30)
+        for seconds, right in ((6, TOGETHER), (23.99, expected), (0.02, TOGETHER)):
+            await settle(world, seconds)
+            assert sides(world) == right
+
+    play(scenario)
+
+
+def test_the_balancers_and_tunnels_of_an_unplugged_host() -> None:
+    async def scenario(world: World) -> None:
+        far, *_ = await start_boxes(world)
+        await serve(world, EndpointSpec=published(8080))
+        virtual = (await ask(world, "GET", "/services/web"))["Endpoint"]["VirtualIPs"][-1]["Addr"][:-3]
+        close(world, on=(THREE,), planes=(Plane.CONTROL, Plane.STORE))
+        await settle(world, 14)
+        for _ in range(3):
+            assert await fetch(sandbox(world, THREE, "box-node-3"), virtual, 81) == "refused"
+            assert await knock(world, THREE, "127.0.0.1") != ("", "")
+        assert len((await ask(world, "GET", "/networks/app", node=THREE))["Peers"]) == 1
+        assert not any(
+            table.neighbors for table in world.running_agent(THREE).status.forwarding_tables("app")
+        )
+        heal(world, THREE)
+        await settle(world, 3)
+        assert len({await knock(world, THREE, "127.0.0.1") for _ in range(3)}) == 3
+        assert await reaches(world, THREE, "box-node-3", far)
+
+    play(scenario)
+
+
+def test_a_container_that_starts_on_the_far_side_appears_only_after_the_heal() -> None:
+    async def scenario(world: World) -> None:
+        await overlay(world, "app")
+        await start(world, ONE, "box-node-1", "app")
+        close(world, on=(TWO,))
+        await settle(world, 15)
+        await start(world, TWO, "box-node-2", "app")
+        await settle(world)
+        assert sides(world) == "1 2"
+        heal(world, TWO)
+        await settle(world)
+        assert sides(world) == "12 12"
+
+    play(scenario, nodes=2)
+
+
+@pytest.mark.parametrize(("has_store", "expected"), [(True, TOGETHER), (False, "1 2 3")])
+def test_silence_without_a_fault_counts_only_where_no_lease_can_be_seen(
+    monkeypatch: pytest.MonkeyPatch, has_store: bool, expected: str
+) -> None:
+    monkeypatch.setattr(PeerReachability, "check_for_other_member", lambda *_: asyncio.Event().wait())
+
+    async def scenario(world: World) -> None:
+        await start_boxes(world)
+        await settle(world)
+        close(world, ports=(2377,))
+        if not has_store:
+            close(world, planes=(Plane.STORE,))
+        await settle(world, 40)
+        assert sides(world) == expected
+
+    play(scenario)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("few", [1, 15])
+def test_every_host_of_a_larger_swarm_notices_within_20_seconds(few: int) -> None:
+    async def scenario(world: World) -> None:
+        await start_boxes(world)
+        hosts = tuple(world.hosts)
+        close(world, groups=(hosts[:few], hosts[few:]))
+        await settle(world, 20)
+        assert [len(known_boxes(world, node)) for node in hosts] == [few] * few + [40 - few] * (40 - few)
+
+    play(scenario, nodes=40)
+
+
+def verdict_of_long_partition(tmp_path):
+    expectation = {"do": "expect", "from": "near", "to": "far"}
+    scenario = {
+        "title": "A long partition",
+        "networks": {"app": {}},
+        "containers": {"near": {"on": ONE, "network": "app"}, "far": {"on": THREE, "network": "app"}},
+        "timeline": [
+            {"at": "1s", "do": "partition", "on": [THREE], "for": "30s"},
+            {"at": "20s", **expectation, "reachable": False},
+            {"at": "31s", **expectation, "reachable": True},
+        ],
+        "lasts": "40s",
+    }
+    (file := tmp_path / "long.yaml").write_text(json.dumps(scenario))
+    return shoal.play(file).verdict
+
+
+@pytest.mark.slow
+def test_a_long_partition_breaks_no_invariant_and_counts_although_no_packet_meets_it(tmp_path) -> None:
+    verdict = verdict_of_long_partition(tmp_path)
+    assert (verdict.findings, verdict.undecided) == ((), ())
+
+
+@pytest.mark.slow
+def test_the_invariants_find_a_host_that_is_not_taken_back(tmp_path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(PeerReachability, "record_answer", lambda *_: None)
+    assert {"names", "tables"} <= {
+        finding.subject for finding in verdict_of_long_partition(tmp_path).findings
+    }
