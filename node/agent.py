@@ -245,7 +245,14 @@ class Agent:
             config.name, self.caches, self.drivers, ipams, self.telemetry, self.tasks
         )
         self.reconciler = NetworkStateReconciler(
-            config.name, self.caches, self.drivers, self.endpoints, self.zones, self.machine, self.peers
+            config.name,
+            self.caches,
+            self.drivers,
+            self.endpoints,
+            self.zones,
+            self.machine,
+            self.peers,
+            self.address_book,
         )
         self.reconciler.services.failpoint = partial(
             apply_stale_entry_faults, self.faults, self.deps.clock, Plane.BALANCERS

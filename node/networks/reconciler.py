@@ -27,6 +27,7 @@ from ..state import keys, transactions
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
 from ..swarm import node_changes
+from ..swarm.address_book import SwarmNameLookup
 from ..swarm.reachability import PeerReachability
 from .endpoints import EndpointLifecycle
 from .lan_names import MacvlanDnsNames
@@ -46,6 +47,7 @@ class NetworkStateReconciler:
     _zones: DnsZoneRegistry
     _machine: HostNetworkHardware
     _peers: PeerReachability
+    _address_book: SwarmNameLookup
 
     def __post_init__(self) -> None:
         self._own = self._caches["local"]
@@ -99,6 +101,16 @@ class NetworkStateReconciler:
     def _on_swarm_changes(self, changes: Changes) -> None:
         for change in changes.of_record_types(*self._by_kind):
             self._by_kind[type(change.after or change.before)](change.before, change.after)
+        if lapsed := self._address_book.lapsed:
+            view = self._swarm.view
+            for name in [name for name in lapsed if name in view.members or name not in view.nodes]:
+                self._machine.remove_from_lan(lapsed.pop(name).underlay_address)
+
+    def keep_on_lan(self, member: Member) -> None:
+        """Keep a host on the LAN until it rejoins or is removed, because it may have lost only the store."""
+        if member.name not in self._address_book.lapsed:
+            self._address_book.lapsed[member.name] = member
+            self._machine.add_to_lan(member.underlay_address)
 
     def _on_network_changed(self, before: NetworkRecord | None, after: NetworkRecord | None) -> None:
         if before is None and after is not None:
@@ -112,11 +124,12 @@ class NetworkStateReconciler:
             self._followed.pop(before.id, None)
 
     def _on_member_changed(self, before: Member | None, after: Member | None) -> None:
-        """Add a node to the LAN and the overlay networks when it comes up, and remove it when it dies."""
+        """Add a node to the LAN and the overlay networks when it comes up; drop its endpoints when it dies."""
         if before is not None and after is not None and before.underlay_address == after.underlay_address:
             return
         view = self._swarm.view
         if before is not None and before.name != self._node:
+            self.keep_on_lan(before)
             self._machine.remove_from_lan(before.underlay_address)
             for endpoint in view.endpoints_on_node(before.name).values():
                 self._remove_endpoint(endpoint)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ..config import NodeConfig
 from ..interfaces import Channel
+from ..model.member import Member
 from ..state.store_cache import StoreCache
 
 LAN = "lan"
@@ -25,6 +26,8 @@ class SwarmNameLookup:
             )
         }
         """Maps addresses to the names of configured neighbors, which need not belong to this swarm."""
+        self.lapsed: dict[str, Member] = {}
+        """The swarm's nodes that have lost their lease, by name. They may still use the LAN."""
         self._networks: dict[int, str] = {}
         """Cache of network names by VNI, valid at ``_revision``."""
         self._revision = -1
@@ -35,21 +38,21 @@ class SwarmNameLookup:
     def node_at_underlay_address(self, underlay_address: str) -> str:
         """Return the name of the node with this underlay address, or "" if it is unknown.
 
-        The search covers the swarm's live members, and the neighbors listed in this node's configuration.
+        The search covers the swarm's nodes, and the neighbors listed in this node's configuration.
         """
         return self._look_up_node("underlay " + underlay_address)
 
     def node_at_lan_address(self, lan_address: str) -> str:
         """Return the name of the node with this LAN address, or "" if it is unknown.
 
-        The search covers the swarm's live members, and the neighbors listed in this node's configuration.
+        The search covers the swarm's nodes, and the neighbors listed in this node's configuration.
         """
         return self._look_up_node("lan " + lan_address)
 
     def node_at_control_address(self, control_address: str) -> str:
         """Return the name of the node that serves gRPC calls at this address, or "" if it is unknown.
 
-        The search covers the swarm's live members, and the neighbors listed in this node's configuration.
+        The search covers the swarm's nodes, and the neighbors listed in this node's configuration.
         """
         return self._look_up_node("control " + control_address)
 
@@ -58,7 +61,7 @@ class SwarmNameLookup:
         if view.member_changes != self._member_changes:
             self._member_changes = view.member_changes
             self._nodes = {}
-            for member in view.members.values():
+            for member in (*view.members.values(), *self.lapsed.values()):
                 for own_address in (
                     f"underlay {member.underlay_address}",
                     f"lan {member.lan_address}",

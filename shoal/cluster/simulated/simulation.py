@@ -114,7 +114,7 @@ class Simulation:
                 old_recordings.apply_legacy_behavior(world, initial.earlier_inputs, lambda: self._applied)
             if (old_inputs := initial.inputs_before_version_4) is not None:
                 world.listeners.append(
-                    old_recordings.KeepUnreachableMembers(lambda: self._applied <= old_inputs)
+                    old_recordings.LivenessByLeaseOnly(lambda: self._applied <= old_inputs)
                 )
 
         self.world, self.testbed = await open_simulation(

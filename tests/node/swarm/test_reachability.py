@@ -13,7 +13,7 @@ from shoal.node.swarm.reachability import PeerReachability
 from shoal.simulator.world import World
 from tests.node.forming.test_data_path import close
 from tests.node.services.asking import ask, published
-from tests.node.services.test_names_and_balancing import knock, serve
+from tests.node.services.test_names_and_balancing import knock, lan_address, serve
 from tests.shoal.simulator.breaking import fault, fetch, heal, sandbox
 from tests.shoal.simulator.play import overlay, play, reaches, settle, start
 
@@ -109,6 +109,19 @@ def test_the_balancers_and_tunnels_of_an_unplugged_host() -> None:
         await settle(world, 3)
         assert len({await knock(world, THREE, "127.0.0.1") for _ in range(3)}) == 3
         assert await reaches(world, THREE, "box-node-3", far)
+
+    play(scenario)
+
+
+def test_a_host_without_a_lease_stays_on_the_lan_where_faults_still_find_it() -> None:
+    async def scenario(world: World) -> None:
+        await start(world, ONE, "near", "host")
+        far = lan_address(world, THREE)
+        close(world, on=(THREE,), planes=(Plane.STORE,))
+        await settle(world, 10)
+        assert await reaches(world, ONE, "near", far)
+        close(world, on=(ONE,), peers=(THREE,))
+        assert not await reaches(world, ONE, "near", far)
 
     play(scenario)
 

@@ -31,17 +31,19 @@ def apply_legacy_behavior(world: World, first_inputs: int | None, applied: Calla
         world.listeners.append(LegacyBehaviorPatcher(lambda: applied() < first_inputs))
 
 
-class KeepUnreachableMembers(WorldListener):
-    """Keeps nodes from suspecting each other, as up to Shoal 0.5.0, as long as ``applies()`` is true."""
+class LivenessByLeaseOnly(WorldListener):
+    """Makes nodes behave as up to Shoal 0.5.0, as long as ``applies()`` is true.
+
+    They then use every host that has a lease, and no other host, not even on the LAN.
+    """
 
     def __init__(self, applies: Callable[[], bool]) -> None:
         self._applies = applies
 
     def on_agent_created(self, node: str, agent: Agent) -> None:
-        today = agent.peers.suspect
+        self._disable_method(agent.peers, "suspect")
+        self._disable_method(agent.reconciler, "keep_on_lan")
 
-        def suspect(name: str) -> None:
-            if not self._applies():
-                today(name)
-
-        agent.peers.suspect = suspect  # type: ignore[method-assign]
+    def _disable_method(self, part: object, name: str) -> None:
+        today = getattr(part, name)
+        setattr(part, name, lambda member: None if self._applies() else today(member))
