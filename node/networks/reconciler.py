@@ -124,7 +124,7 @@ class NetworkStateReconciler:
             self._followed.pop(before.id, None)
 
     def _on_member_changed(self, before: Member | None, after: Member | None) -> None:
-        """Add a node to the LAN and the overlay networks when it comes up; drop its endpoints when it dies."""
+        """Add a node to the LAN and the overlay networks when it comes up; drop its entries when it dies."""
         if before is not None and after is not None and before.underlay_address == after.underlay_address:
             return
         view = self._swarm.view

@@ -8,6 +8,7 @@ from itertools import count
 import pytest
 
 from shoal.node.chaos.connections import ConnectionTracker
+from shoal.node.swarm.reachability import PeerReachability
 from tests.support.session import need_command
 from tests.tools.fault_model.cases import KINDS, drawn
 from tests.tools.fault_model.paths import explore
@@ -16,6 +17,8 @@ from tests.tools.fault_model.routes import WAYS
 SAMPLE = range(1, 81)
 ESTABLISHED, ONE_WAY_NEW, RESTART = 213, 339, 73
 """Seeds with such a partition on an overlay, and one that restarts a host with a published port."""
+UNPLUGGED = 10
+"""A seed with a long partition in which a host also loses the store."""
 FOUND = (96, 111, 174, 1074)
 """Seeds that have shown mistakes: flows on the plane cable, rejecting in a VLAN and at both ends."""
 
@@ -28,7 +31,7 @@ def disagreements(path: str, seeds: Iterable[int]) -> str:
 def test_the_sample_has_every_kind_way_and_option() -> None:
     cases = [drawn(seed) for seed in SAMPLE]
     faults = [fault for case in cases for fault in case.faults]
-    assert {case.routes[0].way for case in cases} == set(WAYS)
+    assert {case.routes[0].way for case in cases} == {*WAYS, "host"}
     assert {fault.do for fault in faults} == set(KINDS)
     assert len({(fault.flows, fault.mode) for fault in faults}) == 8
     assert {case.restart.is_under_fault for case in cases if case.restart} == {False, True}
@@ -51,7 +54,7 @@ def test_on_a_live_cluster(namespaces, tmp_path_factory, monkeypatch: pytest.Mon
     need_command("crun", "crun")
     need_command("nft", "nftables")
     monkeypatch.setenv("SHOAL_HOME", str(tmp_path_factory.mktemp("model")))
-    assert not disagreements(path, [*range(1, 5), *FOUND, ESTABLISHED, ONE_WAY_NEW, RESTART])
+    assert not disagreements(path, [*range(1, 5), *FOUND, ESTABLISHED, ONE_WAY_NEW, RESTART, UNPLUGGED])
 
 
 @pytest.mark.slow
@@ -70,3 +73,9 @@ def test_it_finds_a_host_that_restarts_with_another_mac(jails, monkeypatch: pyte
     starts = count()
     monkeypatch.setattr("shoal.node.drivers.machine.host_mac", lambda lan: bytes([2, next(starts)]) + lan)
     assert "after the restart" in disagreements("simulator", [RESTART])
+
+
+@pytest.mark.slow
+def test_it_finds_a_cut_off_host_that_keeps_its_peers(jails, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(PeerReachability, "suspect", lambda *_: None)
+    assert "bee gets 3 addresses for tasks.all instead of 1" in disagreements("simulator", [UNPLUGGED])

@@ -1,8 +1,12 @@
-"""Draws a case from a seed: routes, one or two faults that aim at the first, and perhaps a restart."""
+"""Draws a case from a seed: routes, one or two faults that aim at the first, and perhaps a restart.
+
+Of ten seeds in a row, two aim at the host network, and one has a long partition.
+"""
 
 from __future__ import annotations
 
 import random
+from functools import partial
 from typing import Any, NamedTuple
 
 import msgspec
@@ -15,6 +19,7 @@ from tests.tools.fault_model.routes import (
     WAYS,
     Route,
     collect_declared_routes,
+    host_network_routes,
 )
 
 SMALL, LARGE, MTU = 40, 1200, 1000
@@ -63,6 +68,8 @@ class Case(NamedTuple):
     heal_order: tuple[int, ...]
     """The indexes of the faults."""
     restart: Restart | None
+    is_long: bool = False
+    """Whether the faults last until hosts have noticed whom they cannot reach."""
 
     def __str__(self) -> str:
         events = [*self.faults, *filter(None, [self.restart])]
@@ -84,12 +91,14 @@ KINDS = {**dict.fromkeys(EFFECTS, 1), "partition": 10, "loss": 3, "delay": 2, "p
 
 def drawn(seed: int) -> Case:
     rng = random.Random(f"faults/{seed}")
-    aim = rng.choice(collect_declared_routes(rng.choice(WAYS)))
-    back = [
-        route
-        for route in collect_declared_routes(aim.way)
-        if (route.server, route.client) == (aim.client, aim.server)
-    ]
+    if seed % 10 == 0:
+        routes = [rng.choice(collect_declared_routes(way)) for way in WAYS]
+        faults = _long_faults(rng)
+        routes.append(rng.choice(host_network_routes()))
+        return Case(seed, tuple(routes), faults, tuple(range(len(faults))), None, is_long=True)
+    candidates = host_network_routes() if seed % 5 == 2 else collect_declared_routes(rng.choice(WAYS))
+    aim = rng.choice(candidates)
+    back = [route for route in candidates if (route.server, route.client) == (aim.client, aim.server)]
     others = [rng.choice(collect_declared_routes(way)) for way in rng.sample(WAYS, 3)]
     faults = tuple(_fault(rng, aim) for _ in range(rng.choice([1, 1, 2])))
     heal_order = tuple(rng.sample(range(len(faults)), len(faults)))
@@ -97,6 +106,27 @@ def drawn(seed: int) -> Case:
     if rng.random() < 0.08:
         restart = Restart(rng.choice(sorted(aim.hosts)), rng.random() < 0.5, rng.random() < 0.4)
     return Case(seed, tuple(dict.fromkeys([aim, *back, *others])), faults, heal_order, restart)
+
+
+def _long_faults(rng: random.Random) -> tuple[Fault, ...]:
+    near, far, third = ((host,) for host in rng.sample(HOSTS, 3))
+    side, rest = rng.sample([near, far + third], 2)
+    cut = partial(Fault, "partition", mode=rng.choice(["drop", "drop", "reject"]))
+    link = cut(groups=(near, far), one_way=rng.random() < 0.5)
+    unplugged = cut(on=side, peers=rest, planes=("data", "cable", "control", "store"))
+    return rng.choice(
+        [
+            (unplugged,),
+            (unplugged,),
+            (cut(groups=(side, rest), one_way=rng.random() < 0.5),),
+            (cut(on=side, planes=(rng.choice(["data", "control"]),)),),
+            (cut(on=side, planes=("store",)),),
+            (Fault("loss", on=near, direction=_direction(rng), rate=1),),
+            (link,),
+            (link, cut(groups=(third, near), one_way=rng.random() < 0.5)),
+            (link, cut(planes=("store",))),
+        ]
+    )
 
 
 def _fault(rng: random.Random, aim: Route) -> Fault:

@@ -6,12 +6,13 @@ and its receiver's interface. The first point at which a fault stops it decides 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import permutations
 from typing import NamedTuple
 
 from tests.tools.fault_model.cases import Fault
-from tests.tools.fault_model.routes import HOST_OF, NETWORK_OF, PORT, Route
+from tests.tools.fault_model.routes import HOST_OF, HOSTS, NETWORK_OF, PORT, Route
 
 ANSWERED, LOST, UNANSWERED, REFUSED = "answered", "lost", "delivered without a reply", "refused or reset"
 FAILURES = {LOST, UNANSWERED, REFUSED}
@@ -95,10 +96,10 @@ def _planes(fault: Fault) -> Sequence[str]:
         return ["containers"]
     if fault.ports or "esp" in fault.protocols:  # "Firewalls between hosts"
         return ["containers", "data", "cable"]
-    return ["containers"] if fault.protocols else ["data", "cable"]
+    return ["containers"] if fault.protocols else ["data", "cable", "control"]
 
 
-def _covers(fault: Fault, point: Point, route: Route) -> bool:
+def _covers(fault: Fault, point: Point, called_port: int = 0) -> bool:
     filters = [
         (_planes(fault), point.plane),
         (fault.on, point.host),
@@ -108,7 +109,7 @@ def _covers(fault: Fault, point: Point, route: Route) -> bool:
         (fault.to, point.other),
         (fault.protocols, point.protocol),
     ]
-    ports = {route.port, PORT} if fault.to else {point.port}
+    ports = {called_port, PORT} if fault.to else {point.port}
     if any(named and value not in named for named, value in filters):
         return False
     if fault.ports and ports.isdisjoint(fault.ports):
@@ -171,7 +172,7 @@ def _follow(exchange: Exchange, faults: Sequence[Active]) -> Expected:
     for packet in packets:
         for point in _points(exchange, is_reply=packet.is_reply):
             here = [active for active in faults if active.forgotten_by != point.host]
-            met = [active for active in here if _covers(active.fault, point, exchange.route)]
+            met = [active for active in here if _covers(active.fault, point, exchange.route.port)]
             stopping = [active.fault for active in met if _stops(active, exchange, packet)]
             silence = UNANSWERED if packet.is_reply and packet.size else LOST
             for fault in stopping:
@@ -185,11 +186,43 @@ def _follow(exchange: Exchange, faults: Sequence[Active]) -> Expected:
     return expected
 
 
-def expect(exchange: Exchange, faults: Sequence[Active]) -> Expected:
-    """Return what may happen to an exchange while these faults are in force."""
+def dropped_hosts(faults: Sequence[Fault]) -> set[tuple[str, str]]:
+    """Return each (host, peer that it drops) if the faults last: the section "Long partitions"."""
+    total = [
+        fault
+        for fault in faults
+        if (fault.do, fault.flows) == ("partition", "all") or (fault.do, fault.rate) == ("loss", 1)
+    ]
+    without_store = {host for fault in total if "store" in fault.planes for host in fault.on or HOSTS}
+
+    def can_talk(*pair: str) -> bool:
+        points = [Point("control", host, way, peer) for host, peer in permutations(pair) for way in (OUT, IN)]
+        return not any(_covers(fault, point) for fault in total for point in points)
+
+    return {
+        (host, peer)
+        for host, peer, third in permutations(HOSTS)
+        if not (can_talk(host, peer) or (can_talk(host, third) and can_talk(third, peer)))
+        or (peer in without_store and host not in without_store)
+    }
+
+
+def lacks_tunnel(route: Route, dropped: Collection[tuple[str, str]]) -> bool:
+    """Return whether a route needs a tunnel that one of its ends has removed."""
+    return any(pair in dropped for leg in route.legs if leg.plane == "data" for pair in permutations(leg[:2]))
+
+
+def expect(
+    exchange: Exchange, faults: Sequence[Active], dropped: Collection[tuple[str, str]] = ()
+) -> Expected:
+    """Return what may happen to an exchange while these faults are in force, and hosts have dropped peers."""
     route = exchange.route
+    if lacks_tunnel(route, dropped):
+        return Expected(set(FAILURES), is_touched=True)
     points = _points(exchange, is_reply=False) + _points(exchange, is_reply=True)
-    faults = [active for active in faults if any(_covers(active.fault, point, route) for point in points)]
+    faults = [
+        active for active in faults if any(_covers(active.fault, point, route.port) for point in points)
+    ]
     expected = _follow(exchange, faults)
     expected.is_touched = bool(faults)
     forgotten = [active.fault for active in faults if active.forgotten_by in route.hosts]

@@ -30,6 +30,8 @@ CASES_MAX = 100
 """So many cases share a swarm. After a disagreement, the next case gets a new one."""
 LEASE_S = 10.0
 """A busy machine must not make a host seem dead."""
+SETTINGS = {"node_down_after_s": "3600"}
+"""The tasks of an unplugged host must stay, because their probes serve the next case."""
 
 
 @dataclass
@@ -69,7 +71,11 @@ def explore(path: str, cases: Iterable[Case], show: Callable[[str], None] = lamb
                 runner.run(play_some(None))
             continue
         options = ClusterOptions(
-            name=reserve_temporary_cluster_name("faults"), lease_s=LEASE_S, temporary=True, broker=""
+            name=reserve_temporary_cluster_name("faults"),
+            lease_s=LEASE_S,
+            temporary=True,
+            broker="",
+            settings=SETTINGS,
         )
         cluster = lifecycle.start(options, lambda _: None)
         try:
@@ -88,7 +94,7 @@ async def _testbed(cluster: Cluster | None) -> AsyncIterator[Testbed]:
         async with LiveTestbed(cluster.name, observes=False, keeps=True, follows=False) as live:
             yield live
         return
-    world, simulated = await open_simulation(0, len(HOSTS))
+    world, simulated = await open_simulation(0, len(HOSTS), settings=SETTINGS)
     try:
         yield simulated
     finally:

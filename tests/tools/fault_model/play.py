@@ -1,6 +1,7 @@
 """Plays one case, and compares each exchange with the model.
 
     round, [restart], round, fault, round, [fault, round], [restart, round], heal, round, [heal, round]
+    round, faults, a long wait, names, round, services, heals, names, round, services
 
 Each round opens new connections on all routes, and uses the earlier ones again. It begins as soon as the
 fault or the heal has returned. What must arrive gets a long timeout, so a busy machine only takes longer.
@@ -9,6 +10,7 @@ fault or the heal has returned. What must arrive gets a long timeout, so a busy 
 from __future__ import annotations
 
 import asyncio
+import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -21,13 +23,22 @@ from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.model import AnyStep
 from shoal.scenario.schema.values import Seconds
 from tests.tools.fault_model.cases import LARGE, SMALL, Case, Fault
-from tests.tools.fault_model.model import ANSWERED, REFUSED, Active, Exchange, Expected, expect
+from tests.tools.fault_model.discovery import wrong_names, wrong_shares
+from tests.tools.fault_model.model import (
+    ANSWERED,
+    REFUSED,
+    Active,
+    Exchange,
+    Expected,
+    dropped_hosts,
+    expect,
+    lacks_tunnel,
+)
 from tests.tools.fault_model.routes import HOST_OF, HOSTS
-from tests.tools.fault_model.swarm import PROTOCOLS, Seen, Swarm
+from tests.tools.fault_model.swarm import ARRIVAL_S, PROTOCOLS, QUIET_S, Seen, Swarm
 
-ARRIVAL_S = 10.0
-QUIET_S = 0.05
-"""How long to look for packets that must not arrive, after all others have."""
+SHORT_S, LONG_S = 6.0, 13.0
+"""No host drops a peer in a shorter partition, and nearly all have done so in a longer one."""
 ARP_S = 3.5
 """How long a stack asks for an address before it gives up, and drops the packets that wait for it."""
 LATENCY_S = 0.015
@@ -54,14 +65,52 @@ class Play:
         self._active: list[Active] = []
         self._begun = 0
         """The number of faults so far."""
+        self._first_fault_at = math.inf
+        self._dropped: set[tuple[str, str]] = set()
+        """Each host with each peer that it must have dropped."""
         self._working: list[Connection] = []
         self._resting: list[Connection] = []
         """Those that are used again only after the last heal."""
 
     async def run(self) -> None:
         """Raises Disagreement."""
-        case, restart = self._case, self._case.restart
         await self._round("before the faults")
+        await (self._play_long_faults() if self._case.is_long else self._play_short_faults())
+        await self._swarm.tell({name: [] for name in HOST_OF})
+        self._swarm.seen.clear()
+
+    async def _play_long_faults(self) -> None:
+        await self._reach_fast_path()
+        for fault in self._case.faults:
+            await self._inject(fault)
+        await asyncio.sleep(LONG_S)
+        await self._check_all_sides("in the long partition")
+        self.counts[f"long partitions with{'' if self._dropped else 'out'} dropped hosts"] += 1
+        for index in self._case.heal_order:
+            await self._heal(index + 1)
+        await asyncio.gather(self._swarm.settle(), asyncio.sleep(ARP_S))
+        await self._check_all_sides("after the long partition")
+
+    async def _check_all_sides(self, when: str) -> None:
+        self._dropped = dropped_hosts([active.fault for active in self._active])
+        if not (wrong := await wrong_names(self._swarm, self._dropped)):
+            await self._round(when)
+            self._working, self._resting = [], []  # the next step closes the connections
+            wrong = await wrong_shares(self._swarm, self._active, self._dropped)
+        if wrong:
+            raise Disagreement("\n".join(f"{when}: {difference}" for difference in wrong))
+
+    def _may_have_lost_path(self, exchange: Exchange) -> bool:
+        """Return whether the faults have lasted long enough to remove a tunnel, or an ARP entry on the LAN.
+
+        It is then open how an exchange fails. On a busy machine, this also happens to short faults.
+        """
+        is_late = asyncio.get_running_loop().time() > self._first_fault_at + SHORT_S
+        uses_lan = any(leg.plane == "cable" for leg in exchange.route.legs)
+        return is_late and (uses_lan or lacks_tunnel(exchange.route, dropped_hosts(self._case.faults)))
+
+    async def _play_short_faults(self) -> None:
+        case, restart = self._case, self._case.restart
         if restart and not restart.is_under_fault:
             await self._restart()
         await self._reach_fast_path()
@@ -76,10 +125,9 @@ class Play:
         for index in case.heal_order:
             await self._heal(index + 1)
             await self._round(f"after the heal of fault {index + 1}")
-        await self._swarm.tell({name: [] for name in HOST_OF})
-        self._swarm.seen.clear()
 
     async def _inject(self, fault: Fault) -> None:
+        self._first_fault_at = min(self._first_fault_at, asyncio.get_running_loop().time())
         self._begun += 1
         fields = {**msgspec.to_builtins(fault), "at": 0, "for": 900, "id": f"f{self._begun}"}
         step = msgspec.convert(fields, AnyStep, dec_hook=lambda _, seconds: Seconds(seconds))
@@ -92,7 +140,9 @@ class Play:
 
     async def _heal(self, number: int) -> None:
         await self._swarm.testbed.end_faults((f"f{number}",))
-        if any(active.forgotten_by for active in self._active):
+        lost = [kept for kept in self._resting if self._may_have_lost_path(kept.exchange)]
+        self._resting = [kept for kept in self._resting if kept not in lost]
+        if lost or any(active.forgotten_by for active in self._active):
             await asyncio.sleep(ARP_S)
         self._active = [active for active in self._active if active.number != number]
         if not self._active:
@@ -144,7 +194,7 @@ class Play:
             exchange, tag, port = connection.exchange, next(swarm.tags), connection.source_port
             target = exchange.protocol, swarm.address(exchange.route), exchange.route.port, port
             requests[exchange.route.client].append((port, target, tag, exchange.size))
-            checks.append((exchange, expect(exchange, self._active), swarm.seen[tag]))
+            checks.append((exchange, expect(exchange, self._active, self._dropped), swarm.seen[tag]))
         await swarm.tell(requests)
         await swarm.listen(lambda: not any(self._difference(*check) for check in checks), ARRIVAL_S)
         if self._active or swarm.is_simulated:
@@ -160,6 +210,8 @@ class Play:
         return [expected for _, expected, _ in checks]
 
     def _difference(self, exchange: Exchange, expected: Expected, seen: Seen) -> str:
+        if ANSWERED not in {seen.outcome, *expected.outcomes} and self._may_have_lost_path(exchange):
+            return ""
         if seen.outcome not in expected.outcomes:
             outcome = seen.error if seen.outcome == REFUSED else seen.outcome
             return f"{outcome}, but must be {' or '.join(sorted(expected.outcomes))}"

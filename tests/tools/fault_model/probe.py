@@ -104,13 +104,24 @@ def echo_datagram():
         datagrams.sendto(line, sender)
 
 
+def count_addresses(name):
+    try:
+        return len(socket.getaddrinfo(name + ".", 0, socket.AF_INET, socket.SOCK_STREAM))
+    except socket.gaierror:
+        return 0
+
+
 def obey():
-    """Take a list of requests. An empty one closes all connections."""
+    """Take a list of requests, or of names to resolve. An empty one closes all connections."""
     line = sys.stdin.readline()
     if not line:
         sys.exit()
     requests = json.loads(line)
-    for number, target, tag, size in requests:
+    for request in requests:
+        if isinstance(request, str):
+            events.append(["resolved", request, count_addresses(request)])
+            continue
+        number, target, tag, size = request
         if number not in clients:
             clients[number] = Client(*target)
         clients[number].request(tag, size)

@@ -7,6 +7,7 @@ import json
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import count, cycle
 from pathlib import Path
 from typing import Any
@@ -16,20 +17,34 @@ from shoal.scenario.worlds.channel import ExecStreams
 from shoal.scenario.worlds.testbed import Testbed
 from tests.tools.fault_model import model, routes
 from tests.tools.fault_model.cases import Restart
-from tests.tools.fault_model.routes import CONTAINERS, HOST_OF, HOSTS, PORT, PUBLISHED, SERVICE, Route
+from tests.tools.fault_model.routes import (
+    CONTAINERS,
+    GLOBAL_SERVICE,
+    HOST_OF,
+    HOSTS,
+    ON_HOST_NETWORK,
+    PORT,
+    PUBLISHED,
+    SERVICE,
+    Route,
+    owner_of,
+)
 
 PROBE = ("python", "-c", Path(__file__).with_name("probe.py").read_text(), str(PORT))
 IDLE = ["sleep", "1000000"]
 SUBNETS = {"local": "172.30.0", "plain": "10.1.0", "sealed": "10.2.0", "wire": "10.3.0"}
 PROTOCOLS = ("tcp", "udp")
 POLL_S = 0.01
+ARRIVAL_S = 10.0
+QUIET_S = 0.05
+"""How long to look for packets that must not arrive, after all others have."""
 
 
 @dataclass
 class Seen:
     """What the probes have reported of one exchange."""
 
-    has_arrived: bool = False
+    receiver: str = ""
     round_trips_s: list[float] = field(default_factory=list)
     error: str = ""
 
@@ -39,7 +54,7 @@ class Seen:
             return model.ANSWERED
         if self.error not in ("", "EHOSTUNREACH"):  # that is how silence ends if ARP is lost, too
             return model.REFUSED
-        return model.UNANSWERED if self.has_arrived else model.LOST
+        return model.UNANSWERED if self.receiver else model.LOST
 
 
 def _address(container: str, network: str) -> str:
@@ -54,17 +69,21 @@ class Swarm:
         self.is_simulated = testbed.world == "simulated"
         self.seen: defaultdict[int, Seen] = defaultdict(Seen)
         """By the tag of an exchange."""
+        self.resolved: defaultdict[str, dict[str, int]] = defaultdict(dict)
+        """For each container, the number of addresses that it last got for each name."""
         self.tags = count(1)
         self.source_ports = cycle(range(10_000, 32_000))
         """A UDP socket with a recent port would continue an old flow."""
         self._addresses: dict[str, str] = {}
-        """Those of the hosts and of the service."""
+        """Those of the hosts and of the services."""
         self._probes: dict[str, ExecStreams] = {}
         self._busy: set[str] = set()
 
     def address(self, route: Route) -> str:
-        if route.entry or route.server == SERVICE:
-            return self._addresses[route.entry or SERVICE]
+        if route.entry or route.way == "service":
+            return self._addresses[route.entry or owner_of(route.server)]
+        if route.way == "host":  # the address from which the host answers this client
+            return self._addresses[HOST_OF[route.server]] if route.legs else f"{SUBNETS['local']}.1"
         return _address(route.server, routes.NETWORK_OF[route.way])
 
     async def _call(self, host: str, path: str, body: object = None) -> Any:
@@ -84,7 +103,16 @@ class Swarm:
             await self._network(host, "wire", "macvlan", {"parent": "eth0.10"})
         for name in CONTAINERS:
             await self._container(name)
-        await self._service()
+        for name, host in ON_HOST_NETWORK.items():
+            spec = {
+                "Image": "python",
+                "Cmd": IDLE,
+                "StopSignal": "SIGKILL",
+                "HostConfig": {"NetworkMode": "host"},
+            }
+            await self._call(host, f"/containers/create?name={name}", spec)
+        await self._service(SERVICE, "Replicated", [f"node.hostname=={HOST_OF[SERVICE]}"])
+        await self._service(GLOBAL_SERVICE, "Global", [])
         await self._start(*HOSTS)
 
     async def _network(self, host: str, name: str, driver: str, options: Mapping[str, str]) -> None:
@@ -107,39 +135,45 @@ class Swarm:
         }
         await self._call(HOST_OF[name], f"/containers/create?name={name}", spec)
 
-    async def _service(self) -> None:
+    async def _service(self, name: str, mode: str, constraints: list[str]) -> None:
         template = {
             "ContainerSpec": {"Image": "python", "Command": IDLE, "StopSignal": "SIGKILL"},
             "Networks": [{"Target": "plain"}],
-            "Placement": {"Constraints": [f"node.hostname=={HOST_OF[SERVICE]}"]},
+            "Placement": {"Constraints": constraints},
             "RestartPolicy": {"Delay": 1},
         }
-        port = {"TargetPort": PORT, "PublishedPort": PUBLISHED[SERVICE]}
+        port = {"TargetPort": PORT, "PublishedPort": PUBLISHED[name]}
         endpoint = {"Ports": [{"Protocol": protocol, **port} for protocol in PROTOCOLS]}
-        spec = {"Name": SERVICE, "TaskTemplate": template, "EndpointSpec": endpoint}
+        spec = {"Name": name, "Mode": {mode: {}}, "TaskTemplate": template, "EndpointSpec": endpoint}
         await self._call("node-1", "/services/create", spec)
-        shown = await self._call("node-1", f"/services/{SERVICE}")
-        self._addresses[SERVICE] = shown["Endpoint"]["VirtualIPs"][-1]["Addr"].partition("/")[0]
+        shown = await self._call("node-1", f"/services/{name}")
+        self._addresses[name] = shown["Endpoint"]["VirtualIPs"][-1]["Addr"].partition("/")[0]
 
     async def _start(self, *hosts: str) -> None:
         """Start the containers and probes of hosts, and wait until the swarm knows them. Sends no packet."""
         for name, host in HOST_OF.items():
             if host not in hosts:
                 continue
-            if name == SERVICE:
-                container = await _until(self._task, "the task does not start")
+            if owner_of(name) in (SERVICE, GLOBAL_SERVICE):
+                container = await _until(partial(self._task, name), "the task does not start")
             else:
                 container = name
                 await self._call(host, f"/containers/{name}/start", {})
             self._probes[name] = await self.testbed.start_interactive_exec(host, container, PROBE)
             self._busy.add(name)
         await self.tell({})
+        await self.settle()
+
+    async def settle(self) -> None:
+        """Wait until all hosts know all tasks and containers."""
         await _until(lambda: _are_balancing(self.testbed), "the balancers do not learn of the task")
         await _until(self._have_same_view, "the hosts do not learn of the containers")
 
-    async def _task(self) -> str:
-        listed = await self._call(HOST_OF[SERVICE], "/containers/json")
-        return next((shown["Id"] for shown in listed if shown["Names"][0].startswith(f"/{SERVICE}.")), "")
+    async def _task(self, name: str) -> str:
+        listed = await self._call(HOST_OF[name], "/containers/json")
+        return next(
+            (shown["Id"] for shown in listed if shown["Names"][0].startswith(f"/{owner_of(name)}.")), ""
+        )
 
     async def _have_same_view(self) -> bool:
         snapshot = await self.testbed.take_swarm_snapshot()
@@ -188,12 +222,14 @@ class Swarm:
                 return is_done()
             await asyncio.sleep(POLL_S)
 
-    def _take(self, container: str, event: str, tag: int, value: Any) -> None:
+    def _take(self, container: str, event: str, tag: Any, value: Any) -> None:
         match event:
             case "ready":
                 self._busy.discard(container)
+            case "resolved":
+                self.resolved[container][tag] = value
             case "arrived":
-                self.seen[tag].has_arrived = True
+                self.seen[tag].receiver = container
             case "answered":
                 self.seen[tag].round_trips_s.append(value)
             case "failed":
@@ -209,9 +245,9 @@ async def _until(look: Callable[[], Awaitable[Any]], why: str) -> Any:
 
 
 async def _are_balancing(testbed: Testbed) -> bool:
-    """Whether each host has one task behind the service, in its network and in ingress."""
+    """Whether each host has all tasks behind both services, in their network and in ingress."""
     for node in (await testbed.take_swarm_snapshot()).nodes.values():
         counts = [len(tasks) for services in node.back_ends.values() for tasks in services.values()]
-        if counts != [1, 1]:
+        if sorted(counts) != [1, 1, len(HOSTS), len(HOSTS)]:
             return False
     return True
