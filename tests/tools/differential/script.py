@@ -10,7 +10,7 @@ which the script began and the present one, as `docker events` takes them. Nothi
 
 Scripts in the folder swarm are played on two hosts that can form one. `[on node-2]` says that a command is
 not for node-1, and `[until 2/2]` that it is given again until its output has these words. `[until 2 times
-begun]` waits for two tasks, of which either can be first.
+begun]` waits for two tasks, of which either can be first. These scripts may also have the lines in FAULTS.
 """
 
 from __future__ import annotations
@@ -25,10 +25,16 @@ FOLDER = Path(__file__).parent / "scripts"
 RETRY = "retry"
 SWARM = "swarm"
 """The folder of the scripts for two hosts."""
+_ROUTE = "docker run --rm --network host --cap-add NET_ADMIN alpine ip route {} blackhole 192.168.65.2"
+FAULTS = {
+    "shoal chaos partition node-2 --unplug --for 1h": _ROUTE.format("add"),
+    "shoal chaos heal": _ROUTE.format("del"),
+}
+"""Each command of Shoal's, and what does the same on the real node-2."""
 
 _ON = re.compile(r"on node-(\d)")
 _UNTIL = re.compile(r"until (?:(\d) times )?(.+)")
-_LINE = re.compile(r"(?:\[([^\]]+)\] )?(docker .+)")
+_LINE = re.compile(rf"(?:\[([^\]]+)\] )?(docker .+|{'|'.join(FAULTS)})")
 
 
 class ScriptError(ValueError):

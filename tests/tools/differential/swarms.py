@@ -21,7 +21,7 @@ from tests.support import debian
 from tests.tools.differential import hosts, images, sealed_ping
 from tests.tools.differential.packages import NoEngine, Tree
 from tests.tools.differential.play import Outcome, Player, Way
-from tests.tools.differential.script import Script
+from tests.tools.differential.script import FAULTS, Script
 
 HOSTS = (1, 2)
 KERNEL = ("trixie", ("user-mode-linux",))
@@ -98,6 +98,12 @@ class RealSwarmPlayer(SwarmPlayer):
 
     say: debian.Say = print
 
+    def run(self, command: str, begin: str = "", host: int = 1) -> tuple[int, str, str]:
+        """Run a docker command, or the stand-in for a fault."""
+        return (
+            super().run(FAULTS[command], begin, 2) if command in FAULTS else super().run(command, begin, host)
+        )
+
     def play(self, script: Script) -> list[Outcome]:
         """Every step's outcome. An unanswered packet shows as a difference of the last step."""
         outcomes = super().play(script)
@@ -149,7 +155,8 @@ def simulated() -> Iterator[tuple[Way, ...]]:
             done = subprocess.run(up, env=environment, capture_output=True, text=True, check=False)
             if done.returncode != 0:
                 raise NoEngine(f"the emulated hosts did not start: {done.stderr or done.stdout}")
-            yield tuple(Way(_docker_host(shoal, host, environment)) for host in HOSTS)
+            with_shoal = "env", f"SHOAL_HOME={home}", f"PATH={shoal.parent}:{os.environ['PATH']}"
+            yield tuple(Way(_docker_host(shoal, host, environment), with_shoal) for host in HOSTS)
         finally:
             subprocess.run([shoal, "down"], env=environment, capture_output=True, check=False)
 
