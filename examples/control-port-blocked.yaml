@@ -3,7 +3,7 @@
 #
 # What you can learn: Containers do not notice it, and neither does anything that uses etcd. Only `shoal
 # status` shows that the two nodes do not see each other. A broken control plane does not have to break what
-# is already running.
+# is already running. The two keep each other's containers, because node-2 still reaches both.
 title: The control port is blocked
 nodes: 3
 networks:

@@ -2,7 +2,7 @@
 #
 # What you can learn: Only the data plane is cut (VXLAN, UDP port 4789). The hosts still reach etcd and call
 # each other. So names still resolve, but connections time out. When the partition ends, everything works
-# again at once. No host has removed anything, because etcd decides which hosts are alive, not the data plane.
+# again at once. No host has removed anything, because hosts probe each other on the control plane.
 title: A partition and its end
 nodes: 3
 networks:

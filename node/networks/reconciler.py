@@ -55,6 +55,8 @@ class NetworkStateReconciler:
         self._followed: dict[str, None] = {}
         """Ids of the swarm's networks in which this node has, or once had, an endpoint."""
         self.services = ServiceDiscoveryUpdater(self._caches.get("swarm", self._own), self._zones)
+        self.on_tunnels_changed: Callable[[], None] = lambda: None
+        """Called when a whole node was dropped or taken back, so that the fast path can follow."""
         self._lan_names = MacvlanDnsNames(self._node, self._swarm, self._zones, self._peers)
         self._by_kind: dict[type, Callable[[Any, Any], None]] = {
             NetworkRecord: self._on_network_changed,
@@ -133,6 +135,7 @@ class NetworkStateReconciler:
             self._machine.remove_from_lan(before.underlay_address)
             for endpoint in view.endpoints_on_node(before.name).values():
                 self._remove_endpoint(endpoint)
+            self.on_tunnels_changed()
         if view.services.tasks:
             self._lan_names.refresh_task_names(view.services.tasks)
         if after is None:
@@ -149,6 +152,7 @@ class NetworkStateReconciler:
         update = self._remove_endpoint if node in self._peers.unreachable else self._add_endpoint
         for endpoint in view.endpoints_on_node(node).values():
             update(endpoint)
+        self.on_tunnels_changed()
         self._lan_names.refresh_task_names(view.services.tasks)
 
     def _start_tracking_network(self, network_id: str) -> None:

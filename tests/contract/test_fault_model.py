@@ -19,8 +19,8 @@ ESTABLISHED, ONE_WAY_NEW, RESTART = 213, 339, 73
 """Seeds with such a partition on an overlay, and one that restarts a host with a published port."""
 UNPLUGGED = 10
 """A seed with a long partition in which a host also loses the store."""
-FOUND = (96, 111, 174, 1074)
-"""Seeds that have shown mistakes: flows on the plane cable, rejecting in a VLAN and at both ends."""
+FOUND = (20, 96, 111, 174, 1074)
+"""Seeds that have shown mistakes: a lost lease, flows on the cable, rejecting in a VLAN and at both ends."""
 
 
 def disagreements(path: str, seeds: Iterable[int]) -> str:
