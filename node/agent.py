@@ -65,6 +65,8 @@ from .drivers.parents import ParentInterfaceManager
 from .drivers.remote import RemoteDriver
 from .forming.data_path import VxlanPortBinding
 from .forming.swarm_mode import SwarmComponents
+from .host_kernel.control import ControlPlaneCuts
+from .host_kernel.parts import HostParts
 from .images.images import Images
 from .images.transfers import ImageTransferManager
 from .interfaces import Channel
@@ -127,6 +129,7 @@ class Agent:
         self.clock = FaultyClock(deps.clock, self.faults)
         self.telemetry = FaultyTelemetry(deps.telemetry, self.faults, deps.clock)
         self.counters = Counters()
+        self.ineffective_changes: list[str] = []
         self.answers = False
         """Whether the node's Engine API has been built yet."""
         self._build_caches()
@@ -335,6 +338,7 @@ class Agent:
             self.balancers,
             self.reconciler.services.balancing,
             self.peers,
+            ineffective_changes=self.ineffective_changes,
         )
 
     def _build_swarm(self) -> None:
@@ -417,6 +421,7 @@ class Agent:
             outside=self.deps.outside,
             balancing=self.reconciler.services.balancing,
             clock=clock,
+            ineffective_changes=self.ineffective_changes,
         )
         self.overview = HostOverviewBuilder(self.status, self.own, self.instances, self.host)
         self.captures = PacketCaptureManager(
@@ -472,7 +477,13 @@ def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
         agent.switchboard, agent.faults, agent.container_faults, deps.clock, agent.address_book, address
     )
     fast_path_policy.balancers = agent.reconciler.services.balancing.values
-    return (deps.new_runtime(agent.clock, agent.rng, agent.counters, fast_path_policy),)
+    agent.reconciler.on_tunnels_changed = fast_path_policy.notify_listeners
+    changes = agent.ineffective_changes
+    cuts = ControlPlaneCuts(
+        agent.config, agent.swarm_cache, agent.faults, agent.underlay, deps.clock, changes
+    )
+    host = HostParts(agent.machine, agent.underlay, fast_path_policy, cuts, deps.clock, changes)
+    return (deps.new_runtime(agent.clock, agent.rng, agent.counters, host),)
 
 
 def _build_engine_api_backend(agent: Agent, me: bootstrap.PersistentNodeIdentity) -> EngineApiBackend:

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 
 from shoal.kvstore.store import Store
 
-from .chaos.fast_path_policy import FastPathPolicy
 from .datapath.counters import Counters
+from .host_kernel.parts import HostParts
 from .images.content import EmptyImageContentStore, ImageContentStore
 from .interfaces import (
     Clock,
@@ -40,7 +40,7 @@ class StoreAndRpcInterceptors:
     """Updates the view of the swarm's store."""
 
 
-NewRuntime = Callable[[Clock, random.Random, Counters, FastPathPolicy], Runtime]
+NewRuntime = Callable[[Clock, random.Random, Counters, HostParts], Runtime]
 
 
 NewSimulatedRuntime = Callable[

@@ -7,10 +7,11 @@ Containers on the same network segment may use it, with these exceptions:
 - Traffic between two nodes may not use it during a fault between them, unless the fault is plain loss, which
   the kernel applies itself. While there is any observer, the switchboard applies even plain loss, so that
   the observer sees the drops.
+- Traffic to and from other nodes may not use it once the firewall of this host judges its tunnels.
 - The kernel does not encrypt. On an encrypted overlay it connects only hosts that encrypt with the same key.
 
 The result depends only on the node's current state. Listeners are notified when observers or faults change,
-but not when nodes join.
+and when a node is dropped, but not when nodes join.
 """
 
 from __future__ import annotations
@@ -103,10 +104,11 @@ class FastPathPolicy:
         self.balancers: Callable[[], Iterable[LoadBalancerSandbox]] = tuple
         """Returns the node's load balancers."""
         self._end: Timer | None = None
+        self._allows_tunnels = True
         self._faults.listeners.append(self._on_faults_changed)
-        self._of_containers.listeners.append(self._notify_listeners)
-        self._board.observers.listeners.append(self._notify_listeners)
-        self._board.encryption.listeners.append(self._notify_listeners)
+        self._of_containers.listeners.append(self.notify_listeners)
+        self._board.observers.listeners.append(self.notify_listeners)
+        self._board.encryption.listeners.append(self.notify_listeners)
 
     def _on_faults_changed(self) -> None:
         """Notify the listeners that the active faults have changed.
@@ -121,11 +123,17 @@ class FastPathPolicy:
         end = self._faults.next_fault_change_time(self._clock.now())
         if end < math.inf:
             self._end = self._clock.call_at(end, self._on_faults_changed)
-        self._notify_listeners()
+        self.notify_listeners()
 
-    def _notify_listeners(self) -> None:
+    def notify_listeners(self) -> None:
+        """Tell the listeners that the allowlist may have changed."""
         for listener in self.listeners:
             listener()
+
+    def keep_tunnels_off(self) -> None:
+        """Keep all traffic between this node and others off the fast path from now on."""
+        self._allows_tunnels = False
+        self.notify_listeners()
 
     def set_frames_may_escape_faults(self, is_bypassed: bool) -> None:
         """Record whether the fast path is out of date, so that frames on it may escape the newest faults."""
@@ -210,7 +218,7 @@ class FastPathPolicy:
                 if port.up and not port.isolated and not has_parent and port.name not in disturbed:
                     ports[port.name] = name, port.mac
             fault_free = [self.address]
-            if segment.vtep is not None:
+            if segment.vtep is not None and self._allows_tunnels:
                 for peer in segment.vtep.peers:
                     outgoing, incoming = self._faults_on_link(segment, peer)
                     if not outgoing and not incoming:

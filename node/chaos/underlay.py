@@ -42,6 +42,10 @@ _SWARM_PORT = SWARM_PORT.to_bytes(2, "big")
 
 LostArriving = Callable[[Channel, str, str, bytes, float], None]
 """A callback for a datagram dropped on arrival. It takes the channel, network, source, datagram and time."""
+Detour = Callable[[str, bytes, bool, Callable[[bytes], None]], None]
+"""Takes the peer, a datagram, whether it is outgoing, and the function to call with what may go on."""
+_CUT_NOTICE = bytes(ENCAPSULATION_BYTES - 1) + MARK
+"""Says that the sender's firewall closes port 2377 to the receiver (node/host_kernel/control.py)."""
 
 
 class NodeAndNetworkNameLookup(Protocol):
@@ -86,6 +90,17 @@ class FaultyUnderlay:
         self.copied = 0
         self.held = 0
         self._data_port = DATA_PORT
+        self._detour: Detour | None = None
+        self.on_cut_notice: Callable[[str], None] = lambda source: None
+
+    def lead_overlays_through(self, detour: Detour) -> None:
+        """From now on, let the datagrams of overlays take a detour between the faults and the wire."""
+        self._inner, self._timed = _DetouredUnderlay(self._inner, detour, self._count_lost_segments), None
+        self._detour = detour
+
+    def send_cut_notice(self, destination: str) -> None:
+        """Make another node call its ``on_cut_notice``. It is no emulated traffic, so faults spare it."""
+        self._inner.send(Channel.CABLE, destination, 0, _CUT_NOTICE)
 
     def change_udp_port(self, channel: Channel, udp_port: int) -> None:
         """Rebind a channel (overlay or LAN traffic) to another UDP port. Raises OSError."""
@@ -186,9 +201,19 @@ class FaultyUnderlay:
         """
         self._receive = receive
 
-        def receive_with_faults(channel: Channel, source: str, datagram: bytes) -> None:
+        def receive_with_faults(
+            channel: Channel, source: str, datagram: bytes, is_back: bool = False
+        ) -> None:
+            if self._detour is not None and channel is Channel.DATA and not is_back:
+                self._detour(
+                    source, datagram, False, partial(receive_with_faults, channel, source, is_back=True)
+                )
+                return
             trailer = b""
             if datagram[7:8] == MARK:
+                if datagram == _CUT_NOTICE:
+                    self.on_cut_notice(source)
+                    return
                 datagram, trailer = split_sender_trailer(datagram)
             if self._table.is_empty and not self.senders.are_followed:
                 self._track_arrived_datagram(datagram)
@@ -276,6 +301,25 @@ class FaultyUnderlay:
             is_error=may_be_refusal and is_reset_or_icmp_error(datagram[ENCAPSULATION_BYTES:]),
         )
         return self._table.apply_to_frame(datagram, traffic, self._clock.now())
+
+
+class _DetouredUnderlay:
+    """Sends the datagrams of overlays by way of a detour. ``lost`` counts one that is refused after that."""
+
+    def __init__(self, inner: Underlay, detour: Detour, lost: Callable[[bytes], None]) -> None:
+        self._inner, self._detour, self._lost = inner, detour, lost
+        self.register_receiver, self.change_udp_port = inner.register_receiver, inner.change_udp_port
+
+    def send(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> bool:
+        if channel is not Channel.DATA:
+            return self._inner.send(channel, destination, flow_hash, datagram)
+
+        def go_on(part: bytes) -> None:
+            if not self._inner.send(channel, destination, flow_hash, part):
+                self._lost(part)
+
+        self._detour(destination, datagram, True, go_on)
+        return True
 
 
 def _outer_header_fields(

@@ -60,6 +60,7 @@ class DropReason(StrEnum):
     NOT_PUBLISHED = "not_published"
     TRANSLATION_FULL = "translation_full"
     PORT_CLOSED = "port_closed"
+    HOST_FIREWALL = "host_firewall"
     # on its way to the internet
     NO_INTERNET = "no_internet"
     REAL_MACHINE = "real_machine"
@@ -163,6 +164,7 @@ EXPLANATIONS: dict[DropReason, str] = {
     DropReason.NOT_PUBLISHED: "from outside straight to a container, past the ports that it publishes",
     DropReason.TRANSLATION_FULL: "the host has no free port or NAT entry for one more connection",
     DropReason.PORT_CLOSED: "it came to a published port that was closed",
+    DropReason.HOST_FIREWALL: "a rule, route or qdisc from a container on the host network dropped it",
     DropReason.NO_INTERNET: (
         "this cluster has no internet: it is simulated, or was started with --no-internet"
     ),

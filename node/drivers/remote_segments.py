@@ -76,6 +76,7 @@ class PluginNetworkSegmentManager:
             if remote.gateway is not None:
                 self._machine.firewall.remove_bridge(remote.interface)
                 self._machine.detach_port(remote.gateway, self._machine.host, remote.interface)
+                self._machine.notify_links_changed()
             self._machine.switchboard.remove_segment(remote.segment)
             del self._open[network_id]
 
@@ -107,6 +108,7 @@ class PluginNetworkSegmentManager:
             f"{gateway}/{IPv4Network(own.subnet).prefixlen}",
         )
         self._machine.firewall.add_bridge(remote.interface, BridgeFirewallSettings(internal=network.internal))
+        self._machine.notify_links_changed()
 
     # -- endpoints on other nodes -----------------------------------------------------------------
 

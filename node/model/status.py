@@ -69,6 +69,8 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     """For each port, the preferred address comes first."""
     memory_bytes: int = 0
     """Resident memory of the node's process. Memory that it shares with other processes counts in part."""
+    ineffective_changes: tuple[str, ...] = ()
+    """The changes to the host network since the node's start that do not work as on Docker."""
 
 
 class ForwardingRow(msgspec.Struct, frozen=True, kw_only=True):
@@ -166,3 +168,5 @@ class CheckerState(msgspec.Struct, frozen=True, kw_only=True):
     """The members whose names, tasks and tunnels the node does not use."""
     records: tuple[StoredItem, ...] = ()
     """The records of the node's own store."""
+    ineffective_changes: tuple[str, ...] = ()
+    """The changes to the host network since the node's start that do not work as on Docker."""

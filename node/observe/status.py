@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 import msgspec
@@ -59,6 +59,7 @@ class NodeStatusReader:
     balancing: Mapping[str, LoadBalancerSandbox]
     """The node's balancers, by network."""
     clock: Clock
+    ineffective_changes: Sequence[str] = ()
 
     def read(self) -> NodeStatus:
         """Return the node's status report: its identity, container counts, open ports and swarm state.
@@ -71,6 +72,7 @@ class NodeStatusReader:
             id=self.engine_id,
             role=self.config.role,
             started=self.started,
+            ineffective_changes=tuple(self.ineffective_changes),
             containers=len(containers),
             containers_running=sum(c.state.status in ("running", "paused") for c in containers),
             open_ports=tuple(
@@ -200,6 +202,7 @@ class InvariantStateReader:
     balancers: BalancerSandboxManager
     balancing: Mapping[str, LoadBalancerSandbox]
     reachability: PeerReachability
+    ineffective_changes: Sequence[str] = ()
 
     def read(self) -> CheckerState:
         """Return the node's in-memory state for invariant checks, without the records of its local store."""
@@ -215,6 +218,7 @@ class InvariantStateReader:
             store_connected=swarm.connected,
             zones={identity: zone.addresses_by_name() for identity, zone in self.zones.by_network.items()},
             running=tuple(instances),
+            ineffective_changes=tuple(self.ineffective_changes),
             endpoints=tuple(
                 attachment.endpoint
                 for running in sandboxes

@@ -18,7 +18,7 @@ from .interface import LOOPBACK
 from .namespace import EmulatedNetworkNamespace
 from .stack import IpStack
 from .translation.capacity import TranslationTableFull
-from .translation.flow import flow_in_icmp_error, flow_of
+from .translation.flow import owning_flow
 
 
 class RealNamespaceLink:
@@ -31,6 +31,7 @@ class RealNamespaceLink:
     def __init__(self, namespace: EmulatedNetworkNamespace, deliver: Callable[[Packet, float], None]) -> None:
         self._namespace = namespace
         self._deliver = deliver
+        self.arm_timer = namespace.arm_timer
         namespace.stack.kernel_peer = self._deliver_unclaimed_packet
 
     def _deliver_unclaimed_packet(self, packet: Packet, now: float) -> bool:
@@ -48,7 +49,7 @@ class RealNamespaceLink:
         output, counters = self._namespace.stack.output, self._namespace.counters
         try:
             output.send_packet(
-                self._remap_ping_identifier(packet, now),
+                self.remap_ping_identifier(packet, now),
                 output.resolve_route_to(packet.destination, packet.source),
                 now,
             )
@@ -60,17 +61,16 @@ class RealNamespaceLink:
             counters.record_drop(DropReason.NO_ROUTE, packet.segment_count)
         self._namespace.arm_timer()
 
-    def _remap_ping_identifier(self, packet: Packet, now: float) -> Packet:
+    def remap_ping_identifier(self, packet: Packet, now: float) -> Packet:
         """Change an outgoing ping's ICMP identifier if it collides with that of another container's ping.
 
         Collisions are common, because ping often uses its PID as the identifier, and in many containers that
         PID is 1.
         """
         stack = self._namespace.stack
-        is_ping = packet.protocol == ipv4.PROTOCOL_ICMP and packet.payload[:1] == bytes([icmp.ECHO_REQUEST])
         if (
             (table := stack.rules.translator) is None
-            or not is_ping
+            or not _is_echo_request(packet)
             or packet.is_fragment
             or stack.own.is_local(packet.destination)
         ):
@@ -87,16 +87,24 @@ class RealNamespaceLink:
 def is_handled_by_emulated_stack(packet: Packet, stack: IpStack) -> bool:
     """Whether the emulated stack handles a packet itself, instead of passing it to the real kernel.
 
-    It handles packets that match one of its sockets, echo requests, IPv6, and packets that belong to no flow.
+    It handles packets that match one of its sockets, echo requests, and IPv6, which the kernel peer lacks.
     """
-    quoted = flow_in_icmp_error(packet)  # an ICMP error belongs to the sender of the packet that it quotes
-    flow = quoted.reversed if quoted else flow_of(packet)
-    if flow is None or len(packet.payload) < icmp.HEADER_BYTES or len(packet.source) != 4:
-        return True  # the kernel peer has no IPv6
+    return len(packet.source) != 4 or _is_echo_request(packet) or has_emulated_socket(packet, stack)
+
+
+def has_emulated_socket(packet: Packet, stack: IpStack) -> bool:
+    """Whether a socket of the emulated stack receives a packet."""
+    flow = owning_flow(packet)
+    if flow is None or _is_echo_request(packet):
+        return False
     local, remote = flow.destination, flow.source
     if flow.protocol == ipv4.PROTOCOL_TCP:
         table = stack.tcp.table
         return table.find_connection(local, remote) is not None or table.find_listener(local) is not None
     if flow.protocol == ipv4.PROTOCOL_UDP:
         return stack.udp.has_socket_for(local, remote)
-    return packet.payload[0] == icmp.ECHO_REQUEST or stack.echo.find_ping_socket(local[1]) is not None
+    return stack.echo.find_ping_socket(local[1]) is not None
+
+
+def _is_echo_request(packet: Packet) -> bool:
+    return packet.protocol == ipv4.PROTOCOL_ICMP and packet.payload[:1] == bytes([icmp.ECHO_REQUEST])

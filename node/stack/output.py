@@ -60,6 +60,8 @@ class IpPacketSender:
         """DNAT hook for packets to a local address. Returns the packet to route, or None if it dropped it."""
         self.unroutable: Callable[[Packet], None] = lambda packet: None
         """Called for a packet that is dropped because ``redirect`` gave it a destination without a route."""
+        self.divert: Callable[[Packet], bool] | None = None
+        """Gets each packet for another host first, and returns True if it has sent the packet."""
 
     def resolve_route_to(self, destination: bytes, source: bytes | None = None) -> Path:
         """Return the interface, next hop and source address for packets to ``destination``.
@@ -134,7 +136,7 @@ class IpPacketSender:
         for piece in pieces:
             if path.interface.transmit is None:
                 self._loopback.enqueue_and_deliver(piece.emit(), now)
-            else:
+            elif self.divert is None or not self.divert(piece):
                 self._resolution.send_to_neighbor(path.interface, path.next_hop, piece.emit(), now)
 
 

@@ -205,7 +205,7 @@ class IpStack:
             if whole is None:
                 return
             packet = whole
-        if not self._passes_input_firewall(packet, now):
+        if not self.passes_input_firewall(packet, now):
             return
         arrived = PacketAfterDnat(packet)
         if translator is not None:
@@ -222,7 +222,7 @@ class IpStack:
         else:
             self._deliver_local_packet(arrived.packet, now)
 
-    def _passes_input_firewall(self, packet: Packet, now: float) -> bool:
+    def passes_input_firewall(self, packet: Packet, now: float) -> bool:
         """Return whether the firewall accepts an incoming packet.
 
         A refused packet is counted as dropped. If the firewall rule asks for it, the sender also gets an ICMP
@@ -248,7 +248,7 @@ class IpStack:
         translator = self.rules.translator
         if translator is None or is_loopback(packet.destination):
             return packet
-        if not self._passes_input_firewall(packet, now):
+        if not self.passes_input_firewall(packet, now):
             return None
         try:
             return translator.translate_destination(packet, LOOPBACK, now).packet

@@ -59,6 +59,7 @@ def _status_json(name: str, status: NodeStatus | None, answers: dict[str, NodeSt
         "store": "connected" if status.store_connected else "away",
         "store_since_s": round(status.store_since_ago_s, 1),
         "revision": status.revision,
+        "ineffective_changes": list(status.ineffective_changes),
         "seen_by": seen_by,
     }
 

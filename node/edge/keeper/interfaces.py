@@ -60,6 +60,17 @@ def _attach_frame_filter(packets: socket.socket, node: int, shortest: int, longe
         (0x06, 0, 0, _ANY_BYTES),  # then keep the whole frame
         (0x06, 0, 0, 0),
     )
+    _attach_filter(packets, steps)
+
+
+def filter_by_mark(opened: socket.socket, mark: int, *, is_wanted: bool) -> None:
+    """Make a socket receive only the packets with a firewall mark, or only the others."""
+    marked, others = (_ANY_BYTES, 0) if is_wanted else (0, _ANY_BYTES)
+    load_and_compare = (0x20, 0, 0, 0xFFFFF014), (0x15, 0, 1, mark)
+    _attach_filter(opened, (*load_and_compare, (0x06, 0, 0, marked), (0x06, 0, 0, others)))
+
+
+def _attach_filter(packets: socket.socket, steps: tuple[tuple[int, int, int, int], ...]) -> None:
     memory = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *step) for step in steps))
     program = struct.pack("HP", len(steps), ctypes.addressof(memory))
     packets.setsockopt(socket.SOL_SOCKET, _ATTACH_FILTER, program)

@@ -20,6 +20,7 @@ from shoal.linux import syscalls
 
 from . import control_groups, files, messages, namespaces
 from .disk.requests import DiskRequestHandlers
+from .host_requests import HostRequestHandlers
 from .layer_requests import LayerRequestHandlers
 from .mounts import MountRequestHandlers
 from .networks import NetworkNamespaceManager
@@ -36,6 +37,7 @@ class Keeper:
         networks = NetworkNamespaceManager(node)
         self._requests = (
             NetworkRequestHandlers(networks),
+            HostRequestHandlers(networks, self._programs),
             FileRequestHandlers(self._programs),
             MountRequestHandlers(self._programs),
             DiskRequestHandlers(self._programs),

@@ -108,8 +108,8 @@ class NetworkNamespaceManager:
 
     def __init__(self, node: int) -> None:
         self.node = node
-        self._home = os.open("/proc/self/ns/net", os.O_RDONLY)
-        self._networks: dict[str, ContainerNetworkNamespace] = {}
+        self.home = os.open("/proc/self/ns/net", os.O_RDONLY)
+        self.by_name: dict[str, ContainerNetworkNamespace] = {}
         self._made = 1
         with open("/proc/self/gid_map") as file:
             first, _, count = file.readlines()[-1].split()
@@ -124,16 +124,16 @@ class NetworkNamespaceManager:
             self._filter = None  # without DNAT, the name server binds port 53 itself
 
     @contextlib.contextmanager
-    def _enter_namespace(self, network: ContainerNetworkNamespace):  # type: ignore[no-untyped-def]
+    def enter_namespace(self, network: ContainerNetworkNamespace):  # type: ignore[no-untyped-def]
         syscalls.setns(network.namespace, syscalls.CLONE_NEWNET)
         try:
             yield
         finally:
-            syscalls.setns(self._home, syscalls.CLONE_NEWNET)
+            syscalls.setns(self.home, syscalls.CLONE_NEWNET)
 
     def exists(self, name: str) -> bool:
         """Whether a network namespace with this name has been created."""
-        return name in self._networks
+        return name in self.by_name
 
     def create(self, name: str) -> list[int]:
         """Create a network namespace for a container, with only a loopback interface.
@@ -142,12 +142,12 @@ class NetworkNamespaceManager:
         """
         syscalls.unshare(syscalls.CLONE_NEWNET)
         try:
-            self._networks[name] = ContainerNetworkNamespace(os.open("/proc/self/ns/net", os.O_RDONLY))
+            self.by_name[name] = ContainerNetworkNamespace(os.open("/proc/self/ns/net", os.O_RDONLY))
             devices.set_link_up("lo")
             devices.write_sysctls({**SETTINGS, "ipv4/ping_group_range": f"0 {self._last_group}"})
             return self._open_dns_sockets()
         finally:
-            syscalls.setns(self._home, syscalls.CLONE_NEWNET)
+            syscalls.setns(self.home, syscalls.CLONE_NEWNET)
 
     def _open_dns_sockets(self) -> list[int]:
         number = 53 if self._filter is None else 0
@@ -163,7 +163,7 @@ class NetworkNamespaceManager:
 
     def namespace_proc_path(self, name: str) -> str:
         """Return a /proc path by which the keeper's children can open the network namespace ``name``."""
-        return f"/proc/{os.getpid()}/fd/{self._networks[name].namespace}"
+        return f"/proc/{os.getpid()}/fd/{self.by_name[name].namespace}"
 
     def set_interfaces_and_routes(
         self, name: str, interfaces: list[InterfaceSpec], routes: list[list[str]]
@@ -173,7 +173,7 @@ class NetworkNamespaceManager:
         Each route is [destination, gateway, interface], in the notation of ip-route(8). Each new interface is
         a veth pair; returns the name and index of the end that is outside the container.
         """
-        network = self._networks[name]
+        network = self.by_name[name]
         wanted = {interface["name"]: interface for interface in interfaces}
         new = [device for device in wanted if device not in network.interfaces]
         with_ipv6 = [
@@ -181,7 +181,7 @@ class NetworkNamespaceManager:
         ]
         if with_ipv6 and not os.path.isdir("/proc/sys/net/ipv6"):
             raise OSError("the kernel of this machine has no IPv6: create the network without --ipv6")
-        outer = {device: self._allocate_veth_name_and_index() for device in new}
+        outer = {device: self.allocate_veth_name_and_index() for device in new}
         lines: list[str] = []
         gone = [f"link delete {device}" for device in network.interfaces if device not in wanted]
         gone += [devices.route_command("delete", route) for route in network.routes if route not in routes]
@@ -190,7 +190,7 @@ class NetworkNamespaceManager:
             if before is None:
                 network.made += 1
                 name, number = outer[device]
-                mtu, home = interface["mtu"], f"/proc/{os.getpid()}/fd/{self._home}"
+                mtu, home = interface["mtu"], f"/proc/{os.getpid()}/fd/{self.home}"
                 lines.append(
                     f"link add {device} index {network.made} address {interface['mac']} mtu {mtu} type veth "
                     f"peer name {name} index {number} mtu {mtu} netns {home}"
@@ -208,7 +208,7 @@ class NetworkNamespaceManager:
                 if address not in old
             ]
         lines += [devices.route_command("replace", route) for route in routes if route not in network.routes]
-        with self._enter_namespace(network):
+        with self.enter_namespace(network):
             if gone:
                 with contextlib.suppress(OSError):  # the container may have removed it itself
                     devices.run_ip_batch(gone, "-force")
@@ -224,7 +224,7 @@ class NetworkNamespaceManager:
         network.outer |= {device: number for device, (_, number) in outer.items()}
         for end, _ in outer.values():
             devices.set_link_up(end)
-        for host, other in self._networks.items():
+        for host, other in self.by_name.items():
             if outer and other.mirrors is not None:
                 with contextlib.suppress(OSError):  # a container there may have changed the devices
                     self.mirror_host_devices(host, other.mirrors.wanted)
@@ -232,7 +232,7 @@ class NetworkNamespaceManager:
 
     def set_sysctl(self, name: str, path: str, value: str) -> None:
         """Write a sysctl file in the network namespace ``name``. Raises OSError with Docker's message."""
-        with self._enter_namespace(self._networks[name]):
+        with self.enter_namespace(self.by_name[name]):
             if not os.path.isfile(path):
                 raise OSError(f"{path} is not a sysctl file")
             try:
@@ -247,23 +247,23 @@ class NetworkNamespaceManager:
 
         ``name`` is the network namespace of the containers with `--network host`, which see these devices.
         """
-        network = self._networks[name]
+        network = self.by_name[name]
         if network.mirrors is None:
             syscalls.unshare(syscalls.CLONE_NEWNET)
             try:
                 devices.write_sysctls(WITHOUT_IPV6)
                 network.mirrors = HostNetworkDeviceMirror(os.open("/proc/self/ns/net", os.O_RDONLY))
             finally:
-                syscalls.setns(self._home, syscalls.CLONE_NEWNET)
+                syscalls.setns(self.home, syscalls.CLONE_NEWNET)
         ends = [
             (interface["mac"], other.outer[device])
-            for other in self._networks.values()
+            for other in self.by_name.values()
             for device, interface in other.interfaces.items()
         ]
-        with self._enter_namespace(network):
+        with self.enter_namespace(network):
             network.mirrors.sync_devices(wanted, ends)
 
-    def _allocate_veth_name_and_index(self) -> tuple[str, int]:
+    def allocate_veth_name_and_index(self) -> tuple[str, int]:
         """Allocate a name and an interface index for the end of a veth pair that is outside the container."""
         self._made += 1
         return f"n{self.node}p{self._made}", self.node << 16 | self._made
@@ -275,7 +275,7 @@ class NetworkNamespaceManager:
 
     def open_socket(self, name: str, kind: int, family: int = socket.AF_INET) -> int:
         """Open a socket in a container's network namespace; ``kind`` is SOCK_DGRAM or SOCK_STREAM."""
-        with self._enter_namespace(self._networks[name]):
+        with self.enter_namespace(self.by_name[name]):
             return socket.socket(family, kind | socket.SOCK_NONBLOCK).detach()
 
     def listening_sockets(self, name: str) -> list[tuple[str, str, int]]:
@@ -284,7 +284,7 @@ class NetworkNamespaceManager:
         for table, state in _SERVING.items():
             try:
                 with (
-                    self._enter_namespace(self._networks[name]),
+                    self.enter_namespace(self.by_name[name]),
                     open(f"/proc/thread-self/net/{table}") as file,
                 ):
                     rows = [line.split() for line in file][1:]
@@ -303,7 +303,7 @@ class NetworkNamespaceManager:
 
         The kernel destroys the namespace once no process is left in it.
         """
-        if (network := self._networks.pop(name, None)) is not None:
+        if (network := self.by_name.pop(name, None)) is not None:
             os.close(network.namespace)
             if network.mirrors is not None:
                 os.close(network.mirrors.peers)

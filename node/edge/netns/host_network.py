@@ -3,6 +3,8 @@
 The host's stack is emulated in Python, but real programs need the kernel's stack. So they run in a network
 namespace that has the host's addresses (node/stack/kernel_peer.py). The namespace gets the packets for which
 no stub program listens, and all that it sends goes out through the host's stack.
+
+That is enough until a program may change the network. Then the namespace takes over (node/host_kernel).
 """
 
 from __future__ import annotations
@@ -14,6 +16,8 @@ from pathlib import Path
 
 from ...datapath.counters import Counters
 from ...datapath.drops import DropReason
+from ...host_kernel.parts import HostParts
+from ...host_kernel.reports import IneffectiveChangeLog
 from ...model.address import format_ipv4, format_mac
 from ...stack.interface import LOOPBACK
 from ...stack.sandbox import Sandbox, attach_real_namespace
@@ -21,10 +25,12 @@ from ...wire import arp, ethernet, ipv4
 from ...wire.ipv4 import Packet
 from ...wire.malformed import MalformedPacket
 from ...wire.super_frame import strip_outer_header
+from ..keeper.host_requests import HostRequestHandlers
 from ..keeper.mirrors import NetworkDeviceSpec
 from ..keeper.requests import NetworkRequestHandlers
-from ..keeper_client.connection import KeeperClient, KeeperError
+from ..keeper_client.connection import ANSWER_S, KeeperClient, KeeperError
 from .host_ports import HostNetworkPortSynchronizer, ListeningPort
+from .host_takeover import HostNamespaceSockets, HostTakeover
 from .sandbox import NetworkNamespaceSandbox
 
 INTERFACE = "eth0"
@@ -59,6 +65,31 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
         host.link_listeners.append(self._listener)
         self._ports: list[HostNetworkPortSynchronizer] = []
         """Empty until the first start, then one element. All sandboxes in this network share the list."""
+        self._takeover: list[HostTakeover] = []
+        """Likewise: empty until the kernel routes for the host."""
+
+    def share_namespace(self, name: str) -> NetworkNamespaceSandbox:
+        if self._takeover and not self.is_shared and self._ports:
+            self._ports.pop().close()  # it opens ports in the name of a container that has ended
+        return super().share_namespace(name)
+
+    async def take_over(self, parts: HostParts, log: IneffectiveChangeLog) -> HostTakeover:
+        """Let the kernel route and filter for the host until the node ends. Raises KeeperError."""
+        keeper = self._made[0]
+        routes = [
+            [f"{format_ipv4(route.destination)}/{route.prefix}", format_ipv4(route.gateway), route.interface]
+            for route in self._host.stack.routes.list_routes()
+            if route.gateway is not None and len(route.gateway) == 4
+        ]
+        self._namespace.add_reference()  # changes outlive their container
+        _, fds = await keeper.call_with_descriptors(
+            HostRequestHandlers.take_over, (), ANSWER_S, self.network, routes
+        )
+        kernel = HostNamespaceSockets(keeper, self.network, fds, self._wires[INTERFACE], parts)
+        self._takeover.append(takeover := HostTakeover(parts, kernel, self._link, log))
+        await takeover.follow_devices()
+        await keeper.run_request(HostRequestHandlers.forget_neighbors, self.network)  # all are ROUTER_MAC
+        return takeover
 
     def _deliver_to_kernel(self, packet: Packet, now: float) -> None:
         """Pass a packet from the emulated host's network stack to the containers with `--network host`."""
@@ -69,6 +100,9 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
 
         ARP requests are answered directly, and IPv4 packets are passed to the emulated host's network stack.
         """
+        if self._takeover:
+            self._takeover[0].router.from_kernel(INTERFACE, frame, now)
+            return
         try:
             if frame[12:14] == ethernet.ARP:
                 self._answer_arp(arp.parse(frame[ethernet.HEADER_BYTES :]), now)
@@ -87,6 +121,7 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
     def _device_specs(self) -> list[NetworkDeviceSpec]:
         """Describe the host's bridges, VLANs and veths for `--network host` containers, without IPv6."""
         bridges, devices, ports = self._host.bridges, [], []
+        added = self._takeover[0].adopter.addresses if self._takeover else []
         for name, interface in self._host.stack.interfaces.items():
             if name in (LOOPBACK, INTERFACE):
                 continue
@@ -97,7 +132,7 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
                 addresses=[
                     f"{format_ipv4(own.address)}/{own.prefix}"
                     for own in interface.addresses
-                    if len(own.address) == 4
+                    if len(own.address) == 4 and (name, own) not in added
                 ],
                 is_bridge=name in bridges,
                 master="",
@@ -122,6 +157,8 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
                 self._made[0].send_without_waiting(
                     NetworkRequestHandlers.mirror, name=self.network, devices=self._device_specs()
                 )
+            if self._takeover:
+                self._takeover[0].follow_devices()
 
     async def apply_pending_changes(self, etc_files: Mapping[str, str]) -> None:
         await super().apply_pending_changes(etc_files)

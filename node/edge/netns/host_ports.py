@@ -14,9 +14,11 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 
 from ...interfaces import Closable, ProgramConnection
+from ...model.host_marks import RETURN_MARK
 from ...stack.sandbox import Sandbox
 from ...stack.sockets import Expose
 from ...tasks import start_task
+from ..keeper.interfaces import filter_by_mark
 from ..sockets.port_forwarding import TcpForwarder
 from ..sockets.stream import SocketStream
 
@@ -86,6 +88,7 @@ class HostNetworkPortSynchronizer:
             listener = await self._open_socket(socket.SOCK_STREAM)
             try:
                 listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                filter_by_mark(listener, RETURN_MARK, is_wanted=False)  # the emulated socket gets those
                 listener.bind(("", port))
                 listener.listen(BACKLOG)
             except OSError:

@@ -18,9 +18,9 @@ from functools import partial
 from pathlib import Path
 
 from ...chaos.clock import FaultyClock
-from ...chaos.fast_path_policy import FastPathPolicy
 from ...datapath.counters import Counters
 from ...errors import Failed, InvalidParameter, NodeError, TimedOut, Unavailable
+from ...host_kernel.parts import HostParts
 from ...interfaces import Clock
 from ...model.container import ContainerRecord, ContainerSpec
 from ...model.ids import short
@@ -40,6 +40,7 @@ from ..keeper_client.connection import KeeperClient, KeeperError
 from ..keeper_client.files import write
 from ..keeper_client.start import expected_cgroup_controllers
 from ..keeper_client.traffic import start_keeper
+from ..netns.host_admins import HostNetworkAdmins
 from ..netns.host_network import HostNetworkModeSandbox
 from ..netns.sandbox import NetworkNamespaceSandbox
 from . import bundle, clocks
@@ -99,18 +100,15 @@ class CrunRuntime:
         clock: Clock,
         rng: random.Random,
         counters: Counters,
-        fast_path_policy: FastPathPolicy | None = None,
+        host: HostParts | None = None,
     ) -> CrunRuntime:
         """Give this runtime the node's clock, random generator and traffic counters; return the runtime.
 
-        Without ``fast_path_policy``, all traffic goes through the switchboard.
+        Without ``host``, there is no fast path, and no container can change the host network.
         """
-        self._clock, self._rng, self._counters, self._fast_path_policy = (
-            clock,
-            rng,
-            counters,
-            fast_path_policy,
-        )
+        self._clock, self._rng, self._counters = clock, rng, counters
+        self._fast_path_policy = host.fast_path if host else None
+        self._admins = HostNetworkAdmins(host) if host else None
         return self
 
     def mark_unavailable(self, reason: str) -> None:
@@ -221,6 +219,8 @@ class CrunRuntime:
             raise
         task = RealContainerProcess(keeper, name, directory, config["process"], prepared.user)
         task.ended.add_done_callback(clean_up)
+        if self._admins is not None and isinstance(sandbox, HostNetworkModeSandbox):
+            task.prepare_host_network = partial(self._admins.prepare, sandbox, program, task.ended)
         keeper.oom_listeners[name] = program.on_oom_kill
         await task.start_program(
             ProgramRequestHandlers.run,
@@ -295,6 +295,8 @@ class CrunRuntime:
     async def close(self) -> None:
         """End the keeper, and all containers with it."""
         if self._keeper is not None:
+            if self._admins is not None:
+                self._admins.close()
             self._watched.shut_down()
             self._keeper.close()
 

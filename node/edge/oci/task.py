@@ -11,7 +11,7 @@ import re
 import struct
 import termios
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any, Concatenate
@@ -46,6 +46,9 @@ IS_FOLDER = "is a directory: permission denied"
 EXEC_FAILED = "OCI runtime exec failed: exec failed: "
 EXEC = f"{EXEC_FAILED}unable to start container process: "
 
+Audit = Callable[[], Awaitable[None]]
+"""Reports the changes to the host network that have no effect."""
+
 
 class RealContainerProcess:
     """Controls one real process in a container, its main program or a `docker exec`, through the keeper.
@@ -73,6 +76,9 @@ class RealContainerProcess:
         """The task that applies clock faults to the container's clock in the kernel."""
         self.ended = keeper.exit_future(name)
         """Done when the program has ended; cancelled if the program could not start."""
+        self.prepare_host_network: Callable[[], Awaitable[Audit]] | None = None
+        """Set on the host network. It is called before a program with NET_ADMIN starts."""
+        self._audit: Audit | None = None
 
     async def start_program(
         self,
@@ -89,6 +95,8 @@ class RealContainerProcess:
         ``request`` is the keeper's handler for run or exec, and ``fds`` are extra file descriptors for it.
         Raises NotExecutable, Failed.
         """
+        if self.prepare_host_network and "CAP_NET_ADMIN" in self._process["capabilities"]["bounding"]:
+            self._audit = await self.prepare_host_network()
         tty = self._process["terminal"]
         theirs, ours = ([], []) if tty else _open_standard_pipes()
         if theirs and not open_stdin:
@@ -135,6 +143,8 @@ class RealContainerProcess:
             for copying in self._copying:
                 copying.cancel()
         self._close_input()
+        if self._audit is not None:
+            await self._audit()  # now, while `docker run` still shows the container's output
         return code
 
     def _close_input(self) -> None:
@@ -209,6 +219,7 @@ class RealContainerProcess:
             )
         name = f"{self._name}-{time.monotonic_ns():x}"
         task = RealContainerProcess(self._keeper, name, self._directory, process, user)
+        task.prepare_host_network = self.prepare_host_network
         described = syscalls.memfd_create(name)  # a memfd also works on a full disk
         try:
             with os.fdopen(os.dup(described), "w") as file:

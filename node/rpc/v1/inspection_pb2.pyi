@@ -26,7 +26,7 @@ class StatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class StatusResponse(_message.Message):
-    __slots__ = ("name", "id", "role", "started", "revision", "newest_announced", "store_connected", "store_since_ago_s", "store_reason", "members", "containers", "containers_running", "memory_bytes", "revision_ago_s", "open_ports", "now")
+    __slots__ = ("name", "id", "role", "started", "revision", "newest_announced", "store_connected", "store_since_ago_s", "store_reason", "members", "containers", "containers_running", "memory_bytes", "revision_ago_s", "open_ports", "now", "ineffective_changes")
     NAME_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
@@ -43,6 +43,7 @@ class StatusResponse(_message.Message):
     REVISION_AGO_S_FIELD_NUMBER: _ClassVar[int]
     OPEN_PORTS_FIELD_NUMBER: _ClassVar[int]
     NOW_FIELD_NUMBER: _ClassVar[int]
+    INEFFECTIVE_CHANGES_FIELD_NUMBER: _ClassVar[int]
     name: str
     id: str
     role: str
@@ -59,7 +60,8 @@ class StatusResponse(_message.Message):
     revision_ago_s: float
     open_ports: _containers.RepeatedCompositeFieldContainer[OpenPort]
     now: float
-    def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., role: _Optional[str] = ..., started: _Optional[str] = ..., revision: _Optional[int] = ..., newest_announced: _Optional[int] = ..., store_connected: _Optional[bool] = ..., store_since_ago_s: _Optional[float] = ..., store_reason: _Optional[str] = ..., members: _Optional[_Iterable[_Union[MemberStatus, _Mapping]]] = ..., containers: _Optional[int] = ..., containers_running: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., revision_ago_s: _Optional[float] = ..., open_ports: _Optional[_Iterable[_Union[OpenPort, _Mapping]]] = ..., now: _Optional[float] = ...) -> None: ...
+    ineffective_changes: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., role: _Optional[str] = ..., started: _Optional[str] = ..., revision: _Optional[int] = ..., newest_announced: _Optional[int] = ..., store_connected: _Optional[bool] = ..., store_since_ago_s: _Optional[float] = ..., store_reason: _Optional[str] = ..., members: _Optional[_Iterable[_Union[MemberStatus, _Mapping]]] = ..., containers: _Optional[int] = ..., containers_running: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., revision_ago_s: _Optional[float] = ..., open_ports: _Optional[_Iterable[_Union[OpenPort, _Mapping]]] = ..., now: _Optional[float] = ..., ineffective_changes: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class OpenPort(_message.Message):
     __slots__ = ("container", "protocol", "address", "number")
@@ -309,7 +311,7 @@ class CheckerStateRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class CheckerStateResponse(_message.Message):
-    __slots__ = ("revision", "store_connected", "zones", "running", "endpoints", "taken", "published", "unaccounted", "records", "back_ends", "unreachable")
+    __slots__ = ("revision", "store_connected", "zones", "running", "endpoints", "taken", "published", "unaccounted", "records", "back_ends", "unreachable", "ineffective_changes")
     REVISION_FIELD_NUMBER: _ClassVar[int]
     STORE_CONNECTED_FIELD_NUMBER: _ClassVar[int]
     ZONES_FIELD_NUMBER: _ClassVar[int]
@@ -321,6 +323,7 @@ class CheckerStateResponse(_message.Message):
     RECORDS_FIELD_NUMBER: _ClassVar[int]
     BACK_ENDS_FIELD_NUMBER: _ClassVar[int]
     UNREACHABLE_FIELD_NUMBER: _ClassVar[int]
+    INEFFECTIVE_CHANGES_FIELD_NUMBER: _ClassVar[int]
     revision: int
     store_connected: bool
     zones: _containers.RepeatedCompositeFieldContainer[Zone]
@@ -332,7 +335,8 @@ class CheckerStateResponse(_message.Message):
     records: _containers.RepeatedCompositeFieldContainer[StoredItem]
     back_ends: _containers.RepeatedCompositeFieldContainer[Zone]
     unreachable: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, revision: _Optional[int] = ..., store_connected: _Optional[bool] = ..., zones: _Optional[_Iterable[_Union[Zone, _Mapping]]] = ..., running: _Optional[_Iterable[str]] = ..., endpoints: _Optional[_Iterable[bytes]] = ..., taken: _Optional[_Iterable[_Union[NodePort, _Mapping]]] = ..., published: _Optional[_Iterable[_Union[NodePort, _Mapping]]] = ..., unaccounted: _Optional[int] = ..., records: _Optional[_Iterable[_Union[StoredItem, _Mapping]]] = ..., back_ends: _Optional[_Iterable[_Union[Zone, _Mapping]]] = ..., unreachable: _Optional[_Iterable[str]] = ...) -> None: ...
+    ineffective_changes: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, revision: _Optional[int] = ..., store_connected: _Optional[bool] = ..., zones: _Optional[_Iterable[_Union[Zone, _Mapping]]] = ..., running: _Optional[_Iterable[str]] = ..., endpoints: _Optional[_Iterable[bytes]] = ..., taken: _Optional[_Iterable[_Union[NodePort, _Mapping]]] = ..., published: _Optional[_Iterable[_Union[NodePort, _Mapping]]] = ..., unaccounted: _Optional[int] = ..., records: _Optional[_Iterable[_Union[StoredItem, _Mapping]]] = ..., back_ends: _Optional[_Iterable[_Union[Zone, _Mapping]]] = ..., unreachable: _Optional[_Iterable[str]] = ..., ineffective_changes: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Zone(_message.Message):
     __slots__ = ("network", "names")

@@ -53,6 +53,12 @@ def flow_in_icmp_error(packet: Packet) -> Flow | None:
     return _parse_flow(head.protocol, head.source, head.destination, inner[head.payload_at :])
 
 
+def owning_flow(packet: Packet) -> Flow | None:
+    """Return a packet's flow. An ICMP error counts as a reply to the packet that it quotes."""
+    quoted = flow_in_icmp_error(packet)
+    return quoted.reversed if quoted else flow_of(packet)
+
+
 def _parse_flow(protocol: int, source: bytes, destination: bytes, payload: bytes) -> Flow | None:
     if protocol in (ipv4.PROTOCOL_TCP, ipv4.PROTOCOL_UDP):
         if len(payload) < 4:

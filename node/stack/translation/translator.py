@@ -16,7 +16,7 @@ from ...wire.ipv4 import Packet
 from ...wire.tcp import FIN, RST, SYN
 from . import rewrite
 from .capacity import NatTableQuota, SourcePortAllocator, TranslationTableFull
-from .flow import End, Flow, flow_in_icmp_error, flow_of
+from .flow import End, Flow, flow_in_icmp_error, flow_of, owning_flow
 
 ICMP_S = 30.0
 UDP_S = 120.0
@@ -145,6 +145,15 @@ class NatTable:
         """Return the addresses and ports that an outgoing flow had before NAT rewrote them."""
         row = self._rows.get(leaving.reversed)
         return leaving if row is None or row.other is None else row.other.flow
+
+    def entry_of(self, packet: Packet) -> NatFlowEntry | None:
+        """Return the entry for a packet that has not been translated yet, if its connection is known."""
+        return self._rows.get(flow) if (flow := owning_flow(packet)) else None
+
+    def is_translated(self, packet: Packet) -> bool:
+        """Return whether a packet belongs to a known connection, and has been translated already."""
+        flow = owning_flow(packet)
+        return flow is not None and flow not in self._rows and flow.reversed in self._rows
 
     def unexpired_connections(self, now: float) -> list[NatFlowEntry]:
         """Return the client-to-server NAT entry of each unexpired connection, oldest first."""

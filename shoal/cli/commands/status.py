@@ -45,6 +45,7 @@ def gather_status(name: str) -> dict[str, Any]:
     open_ports: list[dict[str, Any]] = []
     for node, view in zip(nodes, node_statuses(cluster.nodes).values(), strict=True):
         open_ports += view.pop("open")
+        node["ineffective_changes"] = view.pop("ineffective_changes", [])
         if node["role"] != "alone":
             node.update(view)
     return {
@@ -177,6 +178,9 @@ def command(name: str, as_json: bool) -> None:
     if lines := format_published_port_lines(gathered):
         click.echo("\n".join(["", OPEN, *lines]))
     nodes: list[dict[str, Any]] = gathered["nodes"]
+    for node in nodes:
+        for change in node["ineffective_changes"]:
+            click.echo(f"Warning: on {node['name']}, {change}")
     if any(node["current"] for node in nodes):
         click.echo("* Docker commands in this terminal go to this node.", err=True)
     elif any(node["docker_host"] for node in nodes):

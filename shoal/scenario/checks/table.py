@@ -38,6 +38,7 @@ CHECKS: tuple[Check, ...] = (
     lambda run: [
         SHOAL_IS_SOUND.unchecked(f"{lapse}: {lapse.remedy}") for lapse in run.parties.lapses.values()
     ],
+    lambda run: map(SHOAL_IS_SOUND.unchecked, run.parties.ineffective_changes),
     check_unsupported_faults,
     check_faults_had_effect,
     check_programs_started,

@@ -281,6 +281,7 @@ def node_snapshot(
         ports=state.taken,
         published=state.published,
         drops=counts,
+        ineffective_changes=state.ineffective_changes,
         unaccounted=state.unaccounted,
     )
 

@@ -161,6 +161,8 @@ class NodeSnapshot:
     """Network id -> service -> addresses of the tasks to which it sends connections."""
     unreachable: tuple[str, ...] = ()
     """The members whose names, tasks and tunnels it does not use."""
+    ineffective_changes: tuple[str, ...] = ()
+    """The changes to the host network since the node's start that do not work as on Docker."""
     drops: Mapping[str, int] = field(default_factory=dict)
     unaccounted: int = 0
     """Frames that were neither delivered nor counted as dropped: always 0, if the node has no bug."""

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
+from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.results.outcomes import CheckOutcome
 from shoal.scenario.results.workload_result import WorkloadResult
 
@@ -77,6 +78,8 @@ class FailureCauseClassifier:
         """Whether a user's program is under test. If not, Shoal's swarm is."""
         self.lapses: dict[str, InfrastructureSlowdown] = {}
         """The hosts that have lost their lease without a fault. Then the run cannot pass."""
+        self.ineffective_changes: dict[str, None] = {}
+        """The changes to a host's network that Shoal has not applied. With one, the run cannot pass."""
         self._named = named_invariants
         self._first_bug = math.inf
         self._has_not_recovered = False
@@ -92,6 +95,12 @@ class FailureCauseClassifier:
         last.ended, last.is_fault = trouble.ended, last.is_fault or trouble.is_fault
         last.is_load &= trouble.is_load
         return last
+
+    def record_ineffective_changes(self, snapshot: SwarmSnapshot) -> None:
+        """Keep the ineffective changes of the nodes, because a node forgets them when it restarts."""
+        for node in snapshot.nodes.values():
+            for change in node.ineffective_changes:
+                self.ineffective_changes[f"on {node.name}, {change}"] = None
 
     def is_troubled(self, since: float) -> bool:
         """Return whether Shoal or the machine has stalled or been slow after this time."""
@@ -147,7 +156,7 @@ class FailureCauseClassifier:
         for trouble in self.troubles:
             if not is_certain and trouble.may_explain_finding_at(finding.at, is_history=is_timeless):
                 return discount(finding, f"{trouble}: {trouble.remedy}")
-        if finding.kind != "crash" and (reasons := self._of_testbed()):
+        if finding.kind != "crash" and (reasons := self._of_testbed() or self.ineffective_changes):
             return discount(finding, next(iter(reasons)))
         if self._is_bug_of_shoal(finding):
             cause = "the trouble is Shoal's, not your system's; please report it"

@@ -109,6 +109,7 @@ class Run:
         )
         self.stalls = StallDetector(testbed, self.docker, self.faults, self.parties, self.log.log_progress)
         self.invariants.readers += self._services.record_snapshot, self.stalls.detect_expired_leases
+        self.invariants.readers.append(self.parties.record_ineffective_changes)
         self.is_broken = asyncio.Event()
         """Set once an invariant is violated, or a task of the run has crashed."""
         self.crash: BaseException | None = None

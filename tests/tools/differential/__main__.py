@@ -34,6 +34,7 @@ COMMANDS = {
     "crun": "crun",
     "docker": "docker-cli (Debian 12 and older, Ubuntu: docker.io)",
     "ip": "iproute2",
+    "iptables-legacy": "iptables",
     "unshare": "util-linux",
     "setpriv": "util-linux",
 }

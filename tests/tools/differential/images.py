@@ -6,9 +6,11 @@ No registry is asked. The tree is busybox, its applets by name, and pages for it
 from __future__ import annotations
 
 import io
+import re
+import shutil
 import subprocess
 import tarfile
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from shoal.node.runtime.catalogue import IMAGES, Image
@@ -27,9 +29,20 @@ FILES = {
 }
 """Small programs in place of the images' own. What they print is not compared."""
 LINKS = {"usr/bin/env": "/bin/busybox", "bin/bash": "busybox"}
+NETWORK_TOOLS = {"usr/sbin/ip": "ip", "usr/sbin/iptables": "iptables-legacy"}
+"""What a real swarm's image "host" has from this machine. Its engines use the older iptables, too."""
 
 
-def archive(busybox: Path) -> bytes:
+def network_tools() -> dict[str, Path]:
+    """The files of NETWORK_TOOLS, with their libraries, by their path in the image."""
+    programs = {name: Path(str(shutil.which(command))) for name, command in NETWORK_TOOLS.items()}
+    needed = subprocess.check_output(["ldd", *programs.values()], text=True)
+    libraries = [*map(Path, re.findall(r"(/\S+) \(0x", needed)), *Path("/usr/lib").glob("*/xtables/*.so")]
+    libraries += Path("/lib").glob("*-linux-gnu/libm.so.6")
+    return programs | {str(path).lstrip("/"): path for path in libraries}
+
+
+def archive(busybox: Path, more: Mapping[str, Path] | None = None) -> bytes:
     """The file tree as a tar, for `docker import`."""
     applets = subprocess.run([busybox, "--list"], capture_output=True, text=True, check=True).stdout.split()
     with io.BytesIO() as written:
@@ -44,6 +57,8 @@ def archive(busybox: Path) -> bytes:
                 _add(tar, name, tarfile.SYMTYPE, target=target)
             for name, text in FILES.items():
                 _add(tar, name, tarfile.REGTYPE, text.encode())
+            for name, path in (more or {}).items():
+                _add(tar, name, tarfile.REGTYPE, path.read_bytes())
         return written.getvalue()
 
 
@@ -78,6 +93,11 @@ def load(docker: list[str], busybox: Path, only: Collection[str] = ()) -> None:
             _import(
                 docker, image.name, content, [c for c in changes(image) if not c.startswith("STOPSIGNAL")]
             )
+
+
+def load_network_tools(docker: list[str], busybox: Path) -> None:
+    """Give the engine the image "host", with NETWORK_TOOLS. Raises CalledProcessError."""
+    _import(docker, "host", archive(busybox, network_tools()), [])
 
 
 def _import(docker: list[str], name: str, content: bytes, wanted: list[str]) -> None:

@@ -131,6 +131,7 @@ def real(tree: Tree, say: debian.Say) -> Iterator[tuple[Way, ...]]:
             _wait(ways, process, place)
             for way in ways:
                 images.load([*inside, "docker", "--host", way.docker_host], tree.busybox, IMAGES)
+                images.load_network_tools([*inside, "docker", "--host", way.docker_host], tree.busybox)
             yield ways
 
 
