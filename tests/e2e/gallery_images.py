@@ -33,6 +33,7 @@ PACKAGES = (
 ETCD = "quay.io/coreos/etcd:v3.5.17"
 PATRONI = "patroni-of-debian:latest"
 """What the Dockerfile of the Patroni case builds, which needs the internet."""
+KEEPALIVED = "keepalived-of-debian:latest"
 
 
 def images() -> dict[str, Made]:
@@ -73,6 +74,12 @@ def mongodb() -> dict[str, Made]:
     )
     common = debian(PACKAGES, ["/usr/lib/python3/dist-packages"])
     return {"mongo:4.2": image([*common, layer], {"Env": [f"{PATH}:/opt/bin"]})}
+
+
+def keepalived() -> dict[str, Made]:
+    """The image that the Dockerfile of the keepalived case builds."""
+    packages = ("coreutils", "dash", "grep", "iproute2", "keepalived", "python3-minimal")
+    return {KEEPALIVED: image(debian(packages, []), {"Env": [PATH]})}
 
 
 def saved(made: Mapping[str, Made]) -> bytes:

@@ -17,7 +17,7 @@ import pytest
 from shoal.guest.kernel.build import find_or_build_kernel
 from shoal.guest.processor import can_hide_random_instructions
 from shoal.guest.progress import Progress
-from tests.e2e.gallery_images import PATRONI, images, mongodb, saved
+from tests.e2e.gallery_images import KEEPALIVED, PATRONI, images, keepalived, mongodb, saved
 from tests.node.images.terminal import Terminal
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
@@ -53,7 +53,7 @@ def play(laptop, engine, request):
     if engine == "sim":
         find_or_build_kernel(Progress(), downloads=True)
 
-    def run(file, variables="", *, fails, uses_rdrand=False):
+    def run(file, variables="", *, fails, uses_rdrand=False, workloads=1):
         command = f"{variables} shoal {engine} gallery/{file} --name default --seed {request.param} --json"
         code = laptop(f"{command} >result.json 2>progress.txt && echo 0 || echo $?")
         progress = (laptop.folder / "progress.txt").read_text()
@@ -69,7 +69,7 @@ def play(laptop, engine, request):
             assert result["guest"]["has_repeated"] or "lacks cpuid_fault" in result["replay_differs"]
         elif engine == "sim":
             assert result["guest"]["has_repeated"] == fails, result["replay_differs"]
-        assert [workload["passed"] for workload in result["workloads"]] == [not fails]
+        assert [workload["passed"] for workload in result["workloads"]] == [not fails] * workloads
         return result
 
     return run
@@ -220,3 +220,23 @@ def test_mongodb_rolls_back_what_only_its_primary_has_confirmed(with_mongodb, pl
 def test_mongodb_loses_nothing_that_a_majority_has_confirmed(with_mongodb, play):
     result = play("mongodb/primary-cut-off.yaml", "W=majority", fails=False)
     assert len({write["client"] for write in confirmed(result)}) == 2
+
+
+@pytest.fixture(scope="module")
+def with_keepalived(laptop):
+    (laptop.folder / "gallery/keepalived/Dockerfile").write_text(f"FROM {KEEPALIVED}\n")
+    (laptop.folder / "keepalived.tar").write_bytes(saved(keepalived()))
+    laptop("for n in 1 2 3; do on node-$n load -i keepalived.tar; done")
+
+
+def test_keepalived_has_one_master_and_fails_over(with_keepalived, play):
+    result = play("keepalived/failover.yaml", fails=False, workloads=0)
+    assert leaders(result, "master") == ["lb1", "lb2"]
+    assert not result["rivals"]
+
+
+def test_keepalived_has_two_masters_only_under_a_partition(with_keepalived, play):
+    result = play("keepalived/master-cut-off.yaml", fails=False, workloads=0)
+    (rivals,) = result["rivals"]
+    assert sorted(rivals["containers"]) == ["lb1", "lb2"]
+    assert step_of(result, "partition")["began"] < rivals["began"] < step_of(result, "heal")["ended"]
