@@ -236,18 +236,17 @@ class Transport:
 
     # -- calls ------------------------------------------------------------------------------------
 
-    def answering_node(self, address: str) -> NodeTransportState | None:
-        """Return the node at ``address``, or None if it is down, frozen or not yet accepting calls."""
-        node = self._nodes.get(address)
-        return None if node is None or node.answers is None or node.frozen else node
-
-    async def connect_to_node(self, address: str, timeout_s: float) -> NodeTransportState:
+    async def connect_to_node(
+        self, address: str, timeout_s: float, *, has_latency: bool = True
+    ) -> NodeTransportState:
         """Wait for the network latency of an RPC to the node at ``address``, and then return that node.
 
         Raises NodeUnreachable after ``timeout_s`` if the node is down, frozen or not yet accepting calls.
         """
-        await self._clock.sleep(self.random_latency_s())
-        if (node := self.answering_node(address)) is None:
+        if has_latency:
+            await self._clock.sleep(self.random_latency_s())
+        node = self._nodes.get(address)
+        if node is None or node.answers is None or node.frozen:
             await self._clock.sleep(timeout_s)
             raise NodeUnreachable(f"no node answers at {address}")
         return node
@@ -308,10 +307,9 @@ class SimulatedControlRpcTransport:
         return node.context.run(node.answers.on_revision_announced, sender, revision)
 
     async def check_suspects(self, address: str, *, sender: str, suspects: Sequence[str]) -> Sequence[str]:
-        node = self._transport.answering_node(_strip_port(address))
-        if node is None or node.answers is None:
-            raise NodeUnreachable(f"no node answers at {address}")
         # No latency is drawn, because that would change all later latencies of the seed.
+        node = await self._transport.connect_to_node(_strip_port(address), 0, has_latency=False)
+        assert node.answers is not None
         return await node.answers.on_suspects(sender, suspects)
 
     async def read_log(

@@ -14,7 +14,7 @@ from tests.tools.fault_model.cases import KINDS, drawn
 from tests.tools.fault_model.paths import explore
 from tests.tools.fault_model.routes import WAYS
 
-SAMPLE = range(1, 81)
+SAMPLE = range(1, 101)
 ESTABLISHED, ONE_WAY_NEW, RESTART = 213, 339, 73
 """Seeds with such a partition on an overlay, and one that restarts a host with a published port."""
 UNPLUGGED = 10

@@ -92,6 +92,7 @@ class DirectoryBackedFiles(MutableMapping[str, bytes | DirectoryOrWhiteoutMarker
     def clear(self) -> None:
         """Delete the real directory that holds the container's files."""
         shutil.rmtree(self.folder)
+        self.record = None  # a power failure has nothing left to undo
 
     def mark_always_synced(self, path: str) -> None:
         """Treat all later writes as synced, for every file whose path starts with ``path``."""

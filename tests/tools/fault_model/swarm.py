@@ -179,10 +179,6 @@ class Swarm:
         snapshot = await self.testbed.take_swarm_snapshot()
         return all(node.revision >= snapshot.revision for node in snapshot.nodes.values())
 
-    async def _is_released(self, host: str) -> bool:
-        endpoints = (await self.testbed.take_swarm_snapshot()).endpoints
-        return not any(endpoint.node == host and endpoint.name in CONTAINERS for endpoint in endpoints)
-
     async def restart(self, restart: Restart) -> None:
         for name, probe in self._probes.items():
             if HOST_OF[name] == restart.host:
@@ -192,7 +188,9 @@ class Swarm:
             await self.testbed.start(restart.host)
         else:
             await self.testbed.restart_node(restart.host)
-        await _until(lambda: self._is_released(restart.host), "the host keeps its containers' addresses")
+        await _until(
+            lambda: _is_released(self.testbed, restart.host), "the host keeps its containers' addresses"
+        )
         await _until(self._have_same_view, "the host does not join again")
         await self._start(restart.host)
 
@@ -251,3 +249,8 @@ async def _are_balancing(testbed: Testbed) -> bool:
         if sorted(counts) != [1, 1, len(HOSTS), len(HOSTS)]:
             return False
     return True
+
+
+async def _is_released(testbed: Testbed, host: str) -> bool:
+    endpoints = (await testbed.take_swarm_snapshot()).endpoints
+    return not any(endpoint.node == host and endpoint.name in CONTAINERS for endpoint in endpoints)
