@@ -137,6 +137,7 @@ class Agent:
         self._build_drivers()
         self._build_networks()
         self._build_containers()
+        self._build_checker_state()
         self._build_swarm()
 
     # -- building ---------------------------------------------------------------------------------
@@ -327,6 +328,8 @@ class Agent:
         self.container_networks = ContainerNetworkConnector(
             self.controller.find, self.container_records, self.instances, sandboxes, clock
         )
+
+    def _build_checker_state(self) -> None:
         self.checker_state = InvariantStateReader(
             self.own,
             self.swarm_cache,

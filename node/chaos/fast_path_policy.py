@@ -104,7 +104,8 @@ class FastPathPolicy:
         self.balancers: Callable[[], Iterable[LoadBalancerSandbox]] = tuple
         """Returns the node's load balancers."""
         self._end: Timer | None = None
-        self._allows_tunnels = True
+        self.allows_tunnels = True
+        """Whether traffic to and from other nodes may use the fast path at all."""
         self._faults.listeners.append(self._on_faults_changed)
         self._of_containers.listeners.append(self.notify_listeners)
         self._board.observers.listeners.append(self.notify_listeners)
@@ -129,11 +130,6 @@ class FastPathPolicy:
         """Tell the listeners that the allowlist may have changed."""
         for listener in self.listeners:
             listener()
-
-    def keep_tunnels_off(self) -> None:
-        """Keep all traffic between this node and others off the fast path from now on."""
-        self._allows_tunnels = False
-        self.notify_listeners()
 
     def set_frames_may_escape_faults(self, is_bypassed: bool) -> None:
         """Record whether the fast path is out of date, so that frames on it may escape the newest faults."""
@@ -218,7 +214,7 @@ class FastPathPolicy:
                 if port.up and not port.isolated and not has_parent and port.name not in disturbed:
                     ports[port.name] = name, port.mac
             fault_free = [self.address]
-            if segment.vtep is not None and self._allows_tunnels:
+            if segment.vtep is not None and self.allows_tunnels:
                 for peer in segment.vtep.peers:
                     outgoing, incoming = self._faults_on_link(segment, peer)
                     if not outgoing and not incoming:

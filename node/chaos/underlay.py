@@ -44,7 +44,7 @@ LostArriving = Callable[[Channel, str, str, bytes, float], None]
 """A callback for a datagram dropped on arrival. It takes the channel, network, source, datagram and time."""
 Detour = Callable[[str, bytes, bool, Callable[[bytes], None]], None]
 """Takes the peer, a datagram, whether it is outgoing, and the function to call with what may go on."""
-_CUT_NOTICE = bytes(ENCAPSULATION_BYTES - 1) + MARK
+CUT_NOTICE = bytes(ENCAPSULATION_BYTES - 1) + MARK
 """Says that the sender's firewall closes port 2377 to the receiver (node/host_kernel/control.py)."""
 
 
@@ -92,15 +92,12 @@ class FaultyUnderlay:
         self._data_port = DATA_PORT
         self._detour: Detour | None = None
         self.on_cut_notice: Callable[[str], None] = lambda source: None
+        self.send_without_faults = self._inner.send
 
     def lead_overlays_through(self, detour: Detour) -> None:
         """From now on, let the datagrams of overlays take a detour between the faults and the wire."""
         self._inner, self._timed = _DetouredUnderlay(self._inner, detour, self._count_lost_segments), None
         self._detour = detour
-
-    def send_cut_notice(self, destination: str) -> None:
-        """Make another node call its ``on_cut_notice``. It is no emulated traffic, so faults spare it."""
-        self._inner.send(Channel.CABLE, destination, 0, _CUT_NOTICE)
 
     def change_udp_port(self, channel: Channel, udp_port: int) -> None:
         """Rebind a channel (overlay or LAN traffic) to another UDP port. Raises OSError."""
@@ -211,7 +208,7 @@ class FaultyUnderlay:
                 return
             trailer = b""
             if datagram[7:8] == MARK:
-                if datagram == _CUT_NOTICE:
+                if datagram == CUT_NOTICE:
                     self.on_cut_notice(source)
                     return
                 datagram, trailer = split_sender_trailer(datagram)

@@ -17,10 +17,10 @@ from dataclasses import dataclass, field
 from ..chaos.faults import FAULT_S_MAX, SWARM_PORT, FaultInjectionRequest, Scope
 from ..chaos.kinds import Partition, Plane
 from ..chaos.table import FaultTable
-from ..chaos.underlay import FaultyUnderlay
+from ..chaos.underlay import CUT_NOTICE, FaultyUnderlay
 from ..config import NodeConfig
 from ..errors import NodeError
-from ..interfaces import Clock, Timer
+from ..interfaces import Channel, Clock, Timer
 from ..model.address import parse_ipv4
 from ..model.member import Member, NodeRecord
 from ..state.store_cache import StoreCache
@@ -112,7 +112,7 @@ class ControlPlaneCuts:
             # A manager without a majority is of no use to a worker.
             is_unserved = is_cut_off and self.is_manager and peer.name not in managers
             if (is_unserved or peer.name in self._closed_here) and peer.name in self._hosts:
-                self._underlay.send_cut_notice(self._hosts[peer.name][0])
+                self._underlay.send_without_faults(Channel.CABLE, self._hosts[peer.name][0], 0, CUT_NOTICE)
         if self._timer is not None:
             self._timer.cancel()
         self._timer = self._clock.call_at(now + ROUND_S, self._update) if self._closed_there else None

@@ -172,7 +172,8 @@ class KernelRouter:
         own = self._stack.own
         if own.is_local(packet.source) or own.is_group(packet.destination):
             leaving: Packet | None = self._translate_own_packet(device, packet, now)
-        elif self._nat.is_translated(packet):
+        elif self._nat.entry_of(packet) is None and self._nat.entry_of(packet, of_reply=True) is not None:
+            # It was translated on its way in, and its IP id may hold a port.
             leaving = replace(packet, identification=self._stack.output.next_packet_id())
         else:
             leaving = self._apply_docker_rules(device, packet, now)

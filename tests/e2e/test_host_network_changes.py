@@ -43,6 +43,8 @@ def cluster(docker_cli, crun):
         terminal = Terminal(Path(name))
         terminal("shoal up -d --nodes 3 --no-broker")
         try:
+            if refusal := terminal('said=$(docker run --rm host true 2>&1) || echo "$said"'):
+                pytest.skip(refusal)
             terminal(WORDS + SET_UP)
             yield terminal
         finally:

@@ -105,7 +105,8 @@ class HostTakeover:
         self._relinking = 0
         """How many changes of the host's own devices the keeper has not yet confirmed."""
         parts.underlay.lead_overlays_through(self._tunnels.pass_datagram)
-        parts.fast_path.keep_tunnels_off()
+        parts.fast_path.allows_tunnels = False
+        parts.fast_path.notify_listeners()
         loop = asyncio.get_running_loop()
         for events in (kernel.route_events, kernel.rule_events):
             loop.add_reader(events, self._on_events, events)
@@ -177,6 +178,8 @@ class HostTakeover:
         kernel, machine = self._kernel, self._machine
         self._changed.clear()
         async with self._auditing:
+            if kernel.keeper.is_closed:
+                return
             # The keeper may be replacing a device. So only what is still wrong after its reply counts.
             before = [] if self._relinking else list(audit_devices(kernel.read_network(), machine))
             try:

@@ -95,7 +95,7 @@ class NatTable:
             return PacketAfterDnat(packet)
         row = self._find_unexpired(flow, now)
         if row is not None:
-            self._refresh_timeout(row, packet, now)
+            _refresh_timeout(row, packet, now)
             if row.destination is not None:
                 packet = rewrite.with_destination(packet, row.destination)
             return PacketAfterDnat(packet, row, is_known=True)
@@ -106,7 +106,7 @@ class NatTable:
         row = self._add_connection(
             NatFlowEntry(flow, destination=served), NatFlowEntry(answer, source=flow.destination), now
         )
-        self._refresh_timeout(row, packet, now)
+        _refresh_timeout(row, packet, now)
         return PacketAfterDnat(rewrite.with_destination(packet, served), row)
 
     def apply_source_nat(
@@ -146,14 +146,10 @@ class NatTable:
         row = self._rows.get(leaving.reversed)
         return leaving if row is None or row.other is None else row.other.flow
 
-    def entry_of(self, packet: Packet) -> NatFlowEntry | None:
-        """Return the entry for a packet that has not been translated yet, if its connection is known."""
-        return self._rows.get(flow) if (flow := owning_flow(packet)) else None
-
-    def is_translated(self, packet: Packet) -> bool:
-        """Return whether a packet belongs to a known connection, and has been translated already."""
+    def entry_of(self, packet: Packet, *, of_reply: bool = False) -> NatFlowEntry | None:
+        """Return the entry that would translate a packet, or a reply to it. This changes nothing."""
         flow = owning_flow(packet)
-        return flow is not None and flow not in self._rows and flow.reversed in self._rows
+        return None if flow is None else self._rows.get(flow.reversed if of_reply else flow)
 
     def unexpired_connections(self, now: float) -> list[NatFlowEntry]:
         """Return the client-to-server NAT entry of each unexpired connection, oldest first."""
@@ -191,7 +187,7 @@ class NatTable:
         if flow is None or flow.reversed in self._rows:
             return None
         row = self._add_connection(NatFlowEntry(flow), NatFlowEntry(flow.reversed), now)
-        self._refresh_timeout(row, packet, now)
+        _refresh_timeout(row, packet, now)
         return row
 
     def _track_masqueraded_flow(self, packet: Packet, host: bytes, now: float) -> NatFlowEntry | None:
@@ -204,7 +200,7 @@ class NatTable:
         row = self._add_connection(
             NatFlowEntry(flow, source=(host, port)), NatFlowEntry(answer, destination=flow.source), now
         )
-        self._refresh_timeout(row, packet, now)
+        _refresh_timeout(row, packet, now)
         return row
 
     def _choose_source_port(self, flow: Flow, host: bytes) -> int:
@@ -235,25 +231,25 @@ class NatTable:
         self._rows[answer.flow] = answer
         return row
 
-    @staticmethod
-    def _refresh_timeout(row: NatFlowEntry, packet: Packet, now: float) -> None:
-        """Update a connection's state and expiry time after a packet, in both of its NAT entries."""
-        other = row.other
-        assert other is not None, "the table has both directions"
-        row.has_packets = True
-        lifetime = UDP_S
-        if packet.protocol == ipv4.PROTOCOL_ICMP:
-            lifetime = ICMP_S
-        elif packet.protocol == ipv4.PROTOCOL_TCP:
-            flags = packet.payload[13] if len(packet.payload) > 13 else 0
-            row.is_ending = bool(flags & (FIN | RST)) or (row.is_ending and not flags & SYN)
-            other.is_ending = row.is_ending
-            row.is_established = other.is_established = other.has_packets and not row.is_ending
-            if row.is_established:
-                lifetime = TCP_S
-            elif row.is_ending:
-                lifetime = TCP_ENDING_S
-            else:
-                lifetime = TCP_UNANSWERED_S
-        row.last_packet_at = other.last_packet_at = now
-        row.expiry = other.expiry = now + lifetime
+
+def _refresh_timeout(row: NatFlowEntry, packet: Packet, now: float) -> None:
+    """Update a connection's state and expiry time after a packet, in both of its NAT entries."""
+    other = row.other
+    assert other is not None, "the table has both directions"
+    row.has_packets = True
+    lifetime = UDP_S
+    if packet.protocol == ipv4.PROTOCOL_ICMP:
+        lifetime = ICMP_S
+    elif packet.protocol == ipv4.PROTOCOL_TCP:
+        flags = packet.payload[13] if len(packet.payload) > 13 else 0
+        row.is_ending = bool(flags & (FIN | RST)) or (row.is_ending and not flags & SYN)
+        other.is_ending = row.is_ending
+        row.is_established = other.is_established = other.has_packets and not row.is_ending
+        if row.is_established:
+            lifetime = TCP_S
+        elif row.is_ending:
+            lifetime = TCP_ENDING_S
+        else:
+            lifetime = TCP_UNANSWERED_S
+    row.last_packet_at = other.last_packet_at = now
+    row.expiry = other.expiry = now + lifetime

@@ -109,7 +109,6 @@ class Run:
         )
         self.stalls = StallDetector(testbed, self.docker, self.faults, self.parties, self.log.log_progress)
         self.invariants.readers += self._services.record_snapshot, self.stalls.detect_expired_leases
-        self.invariants.readers.append(self.parties.record_ineffective_changes)
         self.is_broken = asyncio.Event()
         """Set once an invariant is violated, or a task of the run has crashed."""
         self.crash: BaseException | None = None
@@ -394,9 +393,11 @@ def _new_invariant_runner(
     testbed: Testbed, parties: FailureCauseClassifier, report: Callable[[Finding], None]
 ) -> InvariantRunner:
     # While users' programs are under test, the swarm itself is only checked regularly.
-    return InvariantRunner(
+    runner = InvariantRunner(
         (), report, testbed.now, parties.is_troubled, each_change=lambda: not parties.tests_programs
     )
+    runner.readers.append(parties.record_ineffective_changes)
+    return runner
 
 
 def _create_step_executor(run: Run) -> StepExecutor:
