@@ -92,7 +92,7 @@ class FaultyUnderlay:
         self._data_port = DATA_PORT
         self._detour: Detour | None = None
         self.on_cut_notice: Callable[[str], None] = lambda source: None
-        self.send_without_faults = self._inner.send
+        self.without_faults = self._inner
 
     def lead_overlays_through(self, detour: Detour) -> None:
         """From now on, let the datagrams of overlays take a detour between the faults and the wire."""

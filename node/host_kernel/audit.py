@@ -34,6 +34,8 @@ class Occasion(Enum):
     """Docker's rules drop a packet."""
     MASQUERADE = auto()
     """Docker's rules masquerade a connection."""
+    PUBLISHED = auto()
+    """Docker's rules lead a connection to a published port."""
     PARENT = auto()
     """The host has a macvlan or ipvlan network."""
 
@@ -90,7 +92,10 @@ def audit_rules(ruleset: Sequence[Mapping[str, Any]], host: Sandbox) -> Iterator
             rules.setdefault((rule["family"], rule["table"], rule["chain"]), []).append(rule["expr"])
     if not rules.pop(_DOCKER_CHAIN, None):
         yield IneffectiveChange("removing Docker's rules", "networks stay isolated", Occasion.ISOLATION)
-    if not any(key[:2] == _DOCKER_CHAIN[:2] for key in chains):
+    if ("ip", "nat", "PREROUTING") not in rules:
+        yield IneffectiveChange(
+            "removing Docker's rules", "published ports keep their DNAT", Occasion.PUBLISHED
+        )
         yield IneffectiveChange("removing Docker's rules", "masquerading goes on", Occasion.MASQUERADE)
     for key, chain in chains.items():
         reached = list(_reachable_rules(key, rules)) if "hook" in chain else []
@@ -146,7 +151,7 @@ def _audit_rule(
     if place == ("ip", "nat", "postrouting") and accepts:
         yield "it cannot prevent masquerading; use the option enable_ip_masquerade", Occasion.MASQUERADE
     if place == ("ip", "nat", "prerouting") and accepts:
-        yield "it cannot hide a published port; drop the packet instead", Occasion.AT_ONCE
+        yield "it cannot hide a published port; drop the packet instead", Occasion.PUBLISHED
 
 
 def _subject(left: Any) -> str:

@@ -112,7 +112,7 @@ class ControlPlaneCuts:
             # A manager without a majority is of no use to a worker.
             is_unserved = is_cut_off and self.is_manager and peer.name not in managers
             if (is_unserved or peer.name in self._closed_here) and peer.name in self._hosts:
-                self._underlay.send_without_faults(Channel.CABLE, self._hosts[peer.name][0], 0, CUT_NOTICE)
+                self._underlay.without_faults.send(Channel.CABLE, self._hosts[peer.name][0], 0, CUT_NOTICE)
         if self._timer is not None:
             self._timer.cancel()
         self._timer = self._clock.call_at(now + ROUND_S, self._update) if self._closed_there else None

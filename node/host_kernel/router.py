@@ -152,6 +152,8 @@ class KernelRouter:
             # The kernel translates, so that rules see the published port where they do on Docker.
             sender = DNAT_MAC_PREFIX + row.destination[0]
             packets = [replace(packet, identification=row.destination[1])]
+            if not arrived.is_known:
+                self._happened(Occasion.PUBLISHED)
         elif is_group or own.is_local(arrived.packet.destination):
             local = self._with_source_nat(arrived, now)
             if has_emulated_socket(local, self._stack):

@@ -32,6 +32,7 @@ _ROUTE_GROUPS = 0x1 | 0x8 | 0x10 | 0x40 | 0x100
 """Devices, queueing disciplines, IPv4 addresses, IPv4 routes and IPv6 addresses."""
 
 # An owned table survives `nft flush ruleset`. A zone for each container makes a flow new if its container is.
+# The other tables have the chains of Docker, so that users can add rules, and so that a flush shows.
 _RULES = f"""
 table ip {OWN_TABLE} {{
   flags owner;
@@ -50,6 +51,13 @@ table ip {OWN_TABLE} {{
   chain silent {{
     type filter hook output priority -2000000000;
     meta mark {RETURN_MARK} drop;
+  }}
+}}
+table ip nat {{
+  chain DOCKER {{ }}
+  chain PREROUTING {{
+    type nat hook prerouting priority -100;
+    counter jump DOCKER;
   }}
 }}
 table ip filter {{

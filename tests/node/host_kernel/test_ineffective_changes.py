@@ -32,6 +32,7 @@ def user(*steps):
 
 DOCKER = [
     *chain("ip filter FORWARD", {"jump": {"target": "DOCKER-USER"}}, hook="forward"),
+    *chain("ip nat PREROUTING", {"jump": {"target": "DOCKER"}}, hook="prerouting"),
     *chain("ip filter DOCKER-FORWARD", ACCEPT),
 ]
 FROM_BRIDGE = match("ip saddr", "172.17.0.2")
@@ -48,6 +49,7 @@ FROM_BRIDGE = match("ip saddr", "172.17.0.2")
         (user(match("ether saddr", "02:00:00:00:00:02"), DROP), Occasion.AT_ONCE),
         (user(FROM_BRIDGE, ACCEPT), Occasion.ISOLATION),
         (chain("ip nat POSTROUTING", FROM_BRIDGE, ACCEPT, hook="postrouting"), Occasion.MASQUERADE),
+        (chain("ip nat DOCKER", ACCEPT), Occasion.PUBLISHED),
         (chain("inet mine input", DROP, hook="input"), Occasion.IPV6),
         (chain("bridge mine forward", DROP, hook="forward"), Occasion.AT_ONCE),
         (chain("bridge mine unused", DROP), None),
