@@ -128,3 +128,14 @@ void __wrap_do_trace_netlink_extack(const char *message)
 	if (seeded_in_container() && !strcmp(message, "Specified qdisc kind is unknown"))
 		note(EOPNOTSUPP, "queueing disciplines");
 }
+
+/* iptables asks for each extension before it uses it. */
+int __real_xt_find_revision(u8 family, const char *name, u8 revision, int is_target, int *error);
+int __wrap_xt_find_revision(u8 family, const char *name, u8 revision, int is_target, int *error)
+{
+	int is_known = __real_xt_find_revision(family, name, revision, is_target, error);
+
+	if (!is_known && seeded_in_container())
+		note(EOPNOTSUPP, "the iptables extension %s", name);
+	return is_known;
+}

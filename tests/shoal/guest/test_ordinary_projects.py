@@ -59,11 +59,22 @@ def test_common_settings_a_new_certificate_and_a_large_process_pass(sh):
         ({"sysctls": {"net.mptcp.enabled": 1}}, "true", "/proc/sys/net/mptcp/enabled"),
         ({}, "touch /f; fallocate --zero-range --length 4096 /f", "fallocate with mode 0x10"),
         ({"cap_add": ["NET_ADMIN"]}, "ip link add wg0 type wireguard", "a type of network device"),
+        ({"cap_add": ["NET_ADMIN"]}, "iptables -A INPUT -m recent --set", "the iptables extension recent"),
     ],
 )
 def test_what_the_guest_lacks_leaves_a_run_undecided(sh, service, command, lacking):
     write_project(sh.folder, service, command)
     assert f"the guest kernel lacks {lacking}" in sh.sim("it.yaml", 3)["undecided"][0]
+
+
+def test_a_container_changes_its_host_with_iptables_and_macvlan(sh):
+    write_project(
+        sh.folder,
+        {"network_mode": "host", "cap_add": ["NET_ADMIN"]},
+        "ip link add shim up link eth0 type macvlan mode bridge",
+        "iptables -I DOCKER-USER -p tcp -m multiport --dports 80,81 -m conntrack --ctstate NEW -j REJECT",
+    )
+    assert not sh.sim("it.yaml")["undecided"]
 
 
 def test_the_missing_internet_excuses_a_failure_unless_it_was_switched_off(sh, monkeypatch):
