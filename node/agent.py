@@ -20,6 +20,7 @@ from .builder.builder import ImageBuilder
 from .chaos.clock import FaultyClock
 from .chaos.container_ports import ContainerFaultInterceptor
 from .chaos.control import FaultyControlChannel
+from .chaos.cut_peers import follow_cut_peers
 from .chaos.failpoints import apply_dns_faults, apply_published_port_faults, apply_stale_entry_faults
 from .chaos.fast_path_policy import FastPathPolicy
 from .chaos.kinds import Plane
@@ -64,6 +65,8 @@ from .drivers.parents import ParentInterfaceManager
 from .drivers.remote import RemoteDriver
 from .forming.data_path import VxlanPortBinding
 from .forming.swarm_mode import SwarmComponents
+from .host_kernel.control import ControlPlaneCuts
+from .host_kernel.parts import HostParts
 from .images.images import Images
 from .images.transfers import ImageTransferManager
 from .interfaces import Channel
@@ -110,6 +113,7 @@ from .state.unreadable import UnreadableRecordReporter
 from .swarm.address_book import SwarmNameLookup
 from .swarm.key_rotation import OverlayKeyRotator
 from .swarm.membership import Membership
+from .swarm.reachability import PeerReachability
 from .tasks import TaskScope, exception_event_fields
 
 
@@ -125,6 +129,7 @@ class Agent:
         self.clock = FaultyClock(deps.clock, self.faults)
         self.telemetry = FaultyTelemetry(deps.telemetry, self.faults, deps.clock)
         self.counters = Counters()
+        self.ineffective_changes: list[str] = []
         self.answers = False
         """Whether the node's Engine API has been built yet."""
         self._build_caches()
@@ -132,6 +137,7 @@ class Agent:
         self._build_drivers()
         self._build_networks()
         self._build_containers()
+        self._build_checker_state()
         self._build_swarm()
 
     # -- building ---------------------------------------------------------------------------------
@@ -151,7 +157,10 @@ class Agent:
             deps.control, self.faults, deps.clock, self.address_book.node_at_control_address
         )
         self.calls = wrap.control(TimedControlRpcTransport(calls, self.call_times))
-        self.membership = Membership(self.swarm_cache, self.config, self.calls, deps.architecture)
+        self.peers = PeerReachability(
+            self.config.name, self.swarm_cache, self.calls, deps.clock, self.telemetry
+        )
+        self.membership = Membership(self.swarm_cache, self.config, self.calls, self.peers, deps.architecture)
         self.key_rotation = OverlayKeyRotator(
             self.swarm_cache, self.membership, clock, deps.key_rng, self.telemetry, self.config.key_rotation_s
         )
@@ -240,7 +249,14 @@ class Agent:
             config.name, self.caches, self.drivers, ipams, self.telemetry, self.tasks
         )
         self.reconciler = NetworkStateReconciler(
-            config.name, self.caches, self.drivers, self.endpoints, self.zones, self.machine
+            config.name,
+            self.caches,
+            self.drivers,
+            self.endpoints,
+            self.zones,
+            self.machine,
+            self.peers,
+            self.address_book,
         )
         self.reconciler.services.failpoint = partial(
             apply_stale_entry_faults, self.faults, self.deps.clock, Plane.BALANCERS
@@ -312,6 +328,8 @@ class Agent:
         self.container_networks = ContainerNetworkConnector(
             self.controller.find, self.container_records, self.instances, sandboxes, clock
         )
+
+    def _build_checker_state(self) -> None:
         self.checker_state = InvariantStateReader(
             self.own,
             self.swarm_cache,
@@ -322,6 +340,8 @@ class Agent:
             self.counters,
             self.balancers,
             self.reconciler.services.balancing,
+            self.peers,
+            ineffective_changes=self.ineffective_changes,
         )
 
     def _build_swarm(self) -> None:
@@ -386,6 +406,7 @@ class Agent:
         await self.formation.rejoin_on_startup(self.deps.store, me.node_id)
         self.tasks.start(self.reconciler.sweep_unused_endpoints(self.clock, self.telemetry), "sweep")
         self.tasks.start(self.compensations.run_undo_loop(), "compensations")
+        self.tasks.start(follow_cut_peers(self.faults, self.peers, self.deps.clock), "cut peers")
         self.tasks.start(self.plugin_discovery.activate_and_notify_plugins(), "plugins")
         await restore_containers(self.container_records, self.instances, self.supervisor, self.clock.wall())
         await self.builder.clean_up_interrupted_builds()
@@ -403,6 +424,7 @@ class Agent:
             outside=self.deps.outside,
             balancing=self.reconciler.services.balancing,
             clock=clock,
+            ineffective_changes=self.ineffective_changes,
         )
         self.overview = HostOverviewBuilder(self.status, self.own, self.instances, self.host)
         self.captures = PacketCaptureManager(
@@ -458,7 +480,13 @@ def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
         agent.switchboard, agent.faults, agent.container_faults, deps.clock, agent.address_book, address
     )
     fast_path_policy.balancers = agent.reconciler.services.balancing.values
-    return (deps.new_runtime(agent.clock, agent.rng, agent.counters, fast_path_policy),)
+    agent.reconciler.on_tunnels_changed = fast_path_policy.notify_listeners
+    changes = agent.ineffective_changes
+    cuts = ControlPlaneCuts(
+        agent.config, agent.swarm_cache, agent.faults, agent.underlay, deps.clock, changes
+    )
+    host = HostParts(agent.machine, agent.underlay, fast_path_policy, cuts, deps.clock, changes)
+    return (deps.new_runtime(agent.clock, agent.rng, agent.counters, host),)
 
 
 def _build_engine_api_backend(agent: Agent, me: bootstrap.PersistentNodeIdentity) -> EngineApiBackend:

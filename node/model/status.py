@@ -69,6 +69,8 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     """For each port, the preferred address comes first."""
     memory_bytes: int = 0
     """Resident memory of the node's process. Memory that it shares with other processes counts in part."""
+    ineffective_changes: tuple[str, ...] = ()
+    """The changes to the host network since the node's start that do not work as on Docker."""
 
 
 class ForwardingRow(msgspec.Struct, frozen=True, kw_only=True):
@@ -162,5 +164,9 @@ class CheckerState(msgspec.Struct, frozen=True, kw_only=True):
     """Frames that were neither delivered nor counted as dropped: always 0 (node/datapath/counters.py)."""
     back_ends: Mapping[str, Mapping[str, tuple[str, ...]]] = {}
     """Network id -> service -> addresses of its tasks, as the node's balancers know them."""
+    unreachable: tuple[str, ...] = ()
+    """The members whose names, tasks and tunnels the node does not use."""
     records: tuple[StoredItem, ...] = ()
     """The records of the node's own store."""
+    ineffective_changes: tuple[str, ...] = ()
+    """The changes to the host network since the node's start that do not work as on Docker."""

@@ -2,8 +2,8 @@
 
 A local network is opened and closed in its driver as its record appears and disappears. A swarm network is
 tracked once this node has an endpoint in it: endpoints on live nodes become DNS names and overlay peers, and
-tasks become load balancer back ends. The entries of a dead node are removed at once. Every second, stale
-endpoint records of this node and of removed nodes are deleted.
+tasks become load balancer back ends. The entries of a dead or unreachable node are removed at once. Every
+second, stale endpoint records of this node and of removed nodes are deleted.
 
 Changes are applied synchronously with the view, so code that waits for a store revision also sees its
 effects.
@@ -27,6 +27,8 @@ from ..state import keys, transactions
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
 from ..swarm import node_changes
+from ..swarm.address_book import SwarmNameLookup
+from ..swarm.reachability import PeerReachability
 from .endpoints import EndpointLifecycle
 from .lan_names import MacvlanDnsNames
 from .service_directory import ServiceDiscoveryUpdater
@@ -44,6 +46,8 @@ class NetworkStateReconciler:
     _endpoints: EndpointLifecycle
     _zones: DnsZoneRegistry
     _machine: HostNetworkHardware
+    _peers: PeerReachability
+    _address_book: SwarmNameLookup
 
     def __post_init__(self) -> None:
         self._own = self._caches["local"]
@@ -51,7 +55,9 @@ class NetworkStateReconciler:
         self._followed: dict[str, None] = {}
         """Ids of the swarm's networks in which this node has, or once had, an endpoint."""
         self.services = ServiceDiscoveryUpdater(self._caches.get("swarm", self._own), self._zones)
-        self._lan_names = MacvlanDnsNames(self._node, self._swarm, self._zones)
+        self.on_tunnels_changed: Callable[[], None] = lambda: None
+        """Called when a whole node was dropped or taken back, so that the fast path can follow."""
+        self._lan_names = MacvlanDnsNames(self._node, self._swarm, self._zones, self._peers)
         self._by_kind: dict[type, Callable[[Any, Any], None]] = {
             NetworkRecord: self._on_network_changed,
             Member: self._on_member_changed,
@@ -69,6 +75,7 @@ class NetworkStateReconciler:
         """The handler for each type of record in the swarm's store. It takes (before, after)."""
         self._own.listeners.append(self._on_local_changes)
         self._swarm.listeners.append(self._on_swarm_changes)
+        self._peers.listeners.append(self._on_reachability_changed)
 
     # -- the node's own networks ------------------------------------------------------------------
 
@@ -96,6 +103,16 @@ class NetworkStateReconciler:
     def _on_swarm_changes(self, changes: Changes) -> None:
         for change in changes.of_record_types(*self._by_kind):
             self._by_kind[type(change.after or change.before)](change.before, change.after)
+        if lapsed := self._address_book.lapsed:
+            view = self._swarm.view
+            for name in [name for name in lapsed if name in view.members or name not in view.nodes]:
+                self._machine.remove_from_lan(lapsed.pop(name).underlay_address)
+
+    def keep_on_lan(self, member: Member) -> None:
+        """Keep a host on the LAN until it rejoins or is removed, because it may have lost only the store."""
+        if member.name not in self._address_book.lapsed:
+            self._address_book.lapsed[member.name] = member
+            self._machine.add_to_lan(member.underlay_address)
 
     def _on_network_changed(self, before: NetworkRecord | None, after: NetworkRecord | None) -> None:
         if before is None and after is not None:
@@ -109,14 +126,16 @@ class NetworkStateReconciler:
             self._followed.pop(before.id, None)
 
     def _on_member_changed(self, before: Member | None, after: Member | None) -> None:
-        """Add a node to the LAN and the overlay networks when it comes up, and remove it when it dies."""
+        """Add a node to the LAN and the overlay networks when it comes up; drop its entries when it dies."""
         if before is not None and after is not None and before.underlay_address == after.underlay_address:
             return
         view = self._swarm.view
         if before is not None and before.name != self._node:
+            self.keep_on_lan(before)
             self._machine.remove_from_lan(before.underlay_address)
             for endpoint in view.endpoints_on_node(before.name).values():
                 self._remove_endpoint(endpoint)
+            self.on_tunnels_changed()
         if view.services.tasks:
             self._lan_names.refresh_task_names(view.services.tasks)
         if after is None:
@@ -126,6 +145,15 @@ class NetworkStateReconciler:
         if self._followed or after.name == self._node:
             for endpoint in view.endpoints_on_node(after.name).values():
                 self._add_endpoint(endpoint)
+
+    def _on_reachability_changed(self, node: str) -> None:
+        """Remove or restore a member's endpoints. It stays on the LAN, which is only a cable."""
+        view = self._swarm.view
+        update = self._remove_endpoint if node in self._peers.unreachable else self._add_endpoint
+        for endpoint in view.endpoints_on_node(node).values():
+            update(endpoint)
+        self.on_tunnels_changed()
+        self._lan_names.refresh_task_names(view.services.tasks)
 
     def _start_tracking_network(self, network_id: str) -> None:
         """Start tracking a swarm network's DNS names and overlay peers, now that this node has joined it."""
@@ -145,7 +173,7 @@ class NetworkStateReconciler:
             return
         if endpoint.network not in self._followed:
             return
-        member = self._swarm.view.members.get(endpoint.node)
+        member = self._peers.usable_member(endpoint.node)
         if member is None:
             return
         self._add_dns_names(endpoint)
@@ -163,8 +191,8 @@ class NetworkStateReconciler:
         self._lan_names.refresh_task_names(tasks)
         for task in view.services.tasks_with_endpoints(tasks):
             for endpoint in view.services.task_endpoints(task).values():
-                is_living = endpoint.node == self._node or endpoint.node in view.members
-                if is_living and endpoint.network in self._followed:
+                is_usable = endpoint.node == self._node or self._peers.usable_member(endpoint.node)
+                if is_usable and endpoint.network in self._followed:
                     self._add_dns_names(endpoint)
 
     def _remove_endpoint(self, endpoint: EndpointRecord) -> None:

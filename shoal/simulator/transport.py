@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 import math
 import random
-from collections.abc import AsyncGenerator, Awaitable, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import aclosing
 from contextvars import Context, copy_context
 from dataclasses import dataclass, field
@@ -236,12 +236,15 @@ class Transport:
 
     # -- calls ------------------------------------------------------------------------------------
 
-    async def connect_to_node(self, address: str, timeout_s: float) -> NodeTransportState:
+    async def connect_to_node(
+        self, address: str, timeout_s: float, *, has_latency: bool = True
+    ) -> NodeTransportState:
         """Wait for the network latency of an RPC to the node at ``address``, and then return that node.
 
         Raises NodeUnreachable after ``timeout_s`` if the node is down, frozen or not yet accepting calls.
         """
-        await self._clock.sleep(self.random_latency_s())
+        if has_latency:
+            await self._clock.sleep(self.random_latency_s())
         node = self._nodes.get(address)
         if node is None or node.answers is None or node.frozen:
             await self._clock.sleep(timeout_s)
@@ -302,6 +305,12 @@ class SimulatedControlRpcTransport:
         node = await self._transport.connect_to_node(_strip_port(address), timeout_s)
         assert node.answers is not None
         return node.context.run(node.answers.on_revision_announced, sender, revision)
+
+    async def check_suspects(self, address: str, *, sender: str, suspects: Sequence[str]) -> Sequence[str]:
+        # No latency is drawn, because that would change all later latencies of the seed.
+        node = await self._transport.connect_to_node(_strip_port(address), 0, has_latency=False)
+        assert node.answers is not None
+        return await node.answers.on_suspects(sender, suspects)
 
     async def read_log(
         self, address: str, *, sender: str, wanted: bytes, timeout_s: float

@@ -275,11 +275,13 @@ def node_snapshot(
         tables=tables,
         names=state.zones,
         back_ends=state.back_ends,
+        unreachable=state.unreachable,
         running=state.running,
         endpoints=tuple(endpoint_snapshot(endpoint) for endpoint in state.endpoints),
         ports=state.taken,
         published=state.published,
         drops=counts,
+        ineffective_changes=state.ineffective_changes,
         unaccounted=state.unaccounted,
     )
 

@@ -393,9 +393,11 @@ def _new_invariant_runner(
     testbed: Testbed, parties: FailureCauseClassifier, report: Callable[[Finding], None]
 ) -> InvariantRunner:
     # While users' programs are under test, the swarm itself is only checked regularly.
-    return InvariantRunner(
+    runner = InvariantRunner(
         (), report, testbed.now, parties.is_troubled, each_change=lambda: not parties.tests_programs
     )
+    runner.readers.append(parties.record_ineffective_changes)
+    return runner
 
 
 def _create_step_executor(run: Run) -> StepExecutor:
