@@ -1,5 +1,6 @@
 # VRRP has no quorum. A backup that hears no master takes the address, so a partition gives two masters.
 # The steps expect that, and the result names the period.
+#
 #   shoal play master-cut-off.yaml
 title: keepalived, with its master cut off
 compose: ./compose.yaml
@@ -12,19 +13,9 @@ timeline:
   - {at: 5s, do: wait, until: role=master, count: 1}
   - {at: 5s, do: partition, on: [role=master], for: 90s}
   - {at: 5s, do: wait, until: role=master, count: 2}
-  - at: 6s
-    do: exec
-    container: client
-    command: [wget, -qO-, "http://192.168.65.200:8080/hostname"]
-    prints: web2
-    within: 30s
-    blocks: true
+  - {at: 6s, do: exec, container: client, prints: web2, within: 30s, blocks: true,
+     command: [wget, -qO-, "http://192.168.65.200:8080/hostname"]}
   - {at: 9s, do: heal}
   - {at: 9s, do: wait, until: role=master, count: 1}
-  - at: 10s
-    do: exec
-    container: client
-    command: [wget, -qO-, "http://192.168.65.200:8080/hostname"]
-    prints: web1
-    within: 30s
-    blocks: true
+  - {at: 10s, do: exec, container: client, prints: web1, within: 30s, blocks: true,
+     command: [wget, -qO-, "http://192.168.65.200:8080/hostname"]}
