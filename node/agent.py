@@ -485,7 +485,9 @@ def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
     cuts = ControlPlaneCuts(
         agent.config, agent.swarm_cache, agent.faults, agent.underlay, deps.clock, changes
     )
-    host = HostParts(agent.machine, agent.underlay, fast_path_policy, cuts, deps.clock, changes)
+    host = HostParts(
+        agent.machine, agent.underlay, fast_path_policy, cuts, deps.clock, deps.telemetry, changes
+    )
     return (deps.new_runtime(agent.clock, agent.rng, agent.counters, host),)
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from ..chaos.fast_path_policy import FastPathPolicy
 from ..chaos.underlay import FaultyUnderlay
 from ..drivers.machine import HostNetworkHardware
-from ..interfaces import Clock
+from ..interfaces import Clock, Telemetry
 from .control import ControlPlaneCuts
 
 
@@ -20,5 +20,6 @@ class HostParts:
     fast_path: FastPathPolicy
     cuts: ControlPlaneCuts
     clock: Clock
+    telemetry: Telemetry
     ineffective_changes: list[str]
     """The sentences that the node's status shows."""

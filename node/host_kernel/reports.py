@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from weakref import WeakKeyDictionary
 
+from ..interfaces import Telemetry
 from ..model.output import STDERR, STDOUT
 from ..runtime.console import Console
 from .audit import IneffectiveChange, Occasion
@@ -16,8 +17,8 @@ REPORTS_MAX = 32
 class IneffectiveChangeLog:
     """Names each ineffective change once in ``reported``, and in the logs of those who may have made it."""
 
-    def __init__(self, reported: list[str]) -> None:
-        self._reported = reported
+    def __init__(self, reported: list[str], telemetry: Telemetry) -> None:
+        self._reported, self._telemetry = reported, telemetry
         self._waiting: dict[Occasion, list[IneffectiveChange]] = {}
         self._running: WeakKeyDictionary[Console, bool] = WeakKeyDictionary()
         """The consoles of the containers that may change the network, and whether each is a terminal."""
@@ -50,6 +51,7 @@ class IneffectiveChangeLog:
         if text in self._reported or len(self._reported) >= REPORTS_MAX:
             return
         self._reported.append(text)
+        self._telemetry.emit("host.change_ineffective", change=text)  # the node's log survives a kill
         for console, is_terminal in (self._running or self._last).items():
             line = f"shoal: {text}".encode() + (b"\r\n" if is_terminal else b"\n")
             console.write(STDOUT if is_terminal else STDERR, line)

@@ -191,3 +191,20 @@ def test_a_change_without_effect_is_named_and_all_ends_with_a_reboot(cluster, sh
     assert "192.168.65.202" in shell(show)
     assert "192.168.65.202" not in shell(f"shoal restart node-3; {show}")
     assert named not in shell("shoal status")
+
+
+@pytest.mark.long
+def test_a_run_remembers_a_change_without_effect_if_its_host_is_killed_at_once(cluster, shell):
+    admin = {"image": "alpine", "command": "sleep 999", "network_mode": "host", "cap_add": ["NET_ADMIN"]}
+    admin["restart"] = "always"
+    (cluster.folder / "compose.yaml").write_text(json.dumps({"services": {"changer": admin}}))
+    change = ["ip", "link", "set", "eth0", "mtu", "1400"]
+    steps = [
+        {"at": "0s", "do": "exec", "container": "changer", "command": change, "blocks": True},
+        {"at": "0s", "do": "kill", "node": "node-3", "for": "1s"},
+    ]
+    run = {"title": "killed", "compose": "./compose.yaml", "place": {"changer": "node-3"}, "timeline": steps}
+    (cluster.folder / "run.yaml").write_text(json.dumps(run))
+    result = json.loads(shell("fails shoal play run.yaml --name default --json 2>/dev/null"))
+    assert len(result["undecided"]) == 1, "\n".join(result["undecided"])
+    assert "on node-3, the new MAC address or MTU" in result["undecided"][0]

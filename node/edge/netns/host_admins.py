@@ -22,7 +22,7 @@ class HostNetworkAdmins:
 
     def __init__(self, parts: HostParts) -> None:
         self._parts = parts
-        self._log = IneffectiveChangeLog(parts.ineffective_changes)
+        self._log = IneffectiveChangeLog(parts.ineffective_changes, parts.telemetry)
         self._preparing: asyncio.Task[None] | None = None
         self._takeover: HostTakeover | None = None
 

@@ -29,6 +29,7 @@ LEVEL_OF = {
     "node.stopped_late": "warning",
     "node.timed_out": "warning",
     "image.replaced": "warning",
+    "host.change_ineffective": "warning",
     "node.moved": "warning",
     "keeper.crashed": "warning",
     "fabric.away": "warning",

@@ -35,7 +35,7 @@ class NodeCrashLogScanner:
         reason = f"{unread} were not checked for crashes: look for node.bug in the logs on their machines"
         self.unchecked = Verdict(undecided=(reason,) if self._unread else ())
         self.troubles: dict[str, None] = {}
-        """The reasons why this run is undecided: Shoal's own timeouts, a full disk, and replaced images."""
+        """The reasons why this run is undecided, such as Shoal's own timeouts or a full disk."""
         self._place = None if cluster.is_remote else cluster.directory.parent
         self.full_disk = ""
         """An error message if the cluster's disk was ever full, so that writes failed; otherwise ""."""
@@ -45,7 +45,7 @@ class NodeCrashLogScanner:
             for node in self._hosts:
                 for line in self._read_new_lines(node):
                     if REPLACED in line:
-                        self._record_timeout_or_replaced_image(node, read(line))
+                        self._record_trouble(node, read(line))
         self.troubles.clear()
 
     def scan_new_lines(self) -> None:
@@ -59,7 +59,7 @@ class NodeCrashLogScanner:
                 if fields["timestamp"]:  # otherwise it is plain output, not a log record
                     at = datetime.fromisoformat(fields["timestamp"]).timestamp() + host.clock.wall_offset_s()
                     self._crashes.record_event(at, node, fields["event"], fields)
-                    self._record_timeout_or_replaced_image(node, fields)
+                    self._record_trouble(node, fields)
 
     def _read_new_lines(self, node: str) -> list[str]:
         host, lines = self._hosts[node], []
@@ -72,9 +72,11 @@ class NodeCrashLogScanner:
             self.troubles[host.failure] = None
         return lines
 
-    def _record_timeout_or_replaced_image(self, node: str, fields: Mapping[str, str]) -> None:
+    def _record_trouble(self, node: str, fields: Mapping[str, str]) -> None:
         if fields["event"] == "node.timed_out":
             self.troubles[f"{node} has waited too long for {fields['waited_for']}: {timeouts.REMEDY}"] = None
+        elif fields["event"] == "host.change_ineffective":  # a snapshot misses it if the host dies first
+            self.troubles[f"on {node}, {fields['change']}"] = None
         elif fields["event"] == REPLACED:
             self.stand_ins[node, fields["image"]] = message = (
                 f"{node} has a built-in image in the place of {fields['image']}, which was not pulled: "

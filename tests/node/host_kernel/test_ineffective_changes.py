@@ -59,7 +59,7 @@ def test_a_rule_is_named_when_it_first_lacks_its_effect(rules, occasion):
     host = Sandbox("node-1", SimpleNamespace(), random.Random(0), Counters())
     host.add_interface("docker0", "02:00:00:00:00:01", 1500, lambda frame, now: None, "172.17.0.1/16")
     host.bridges["docker0"] = {}
-    log = IneffectiveChangeLog(named := [])
+    log = IneffectiveChangeLog(named := [], SimpleNamespace(emit=lambda event, **fields: None))
     log.set_current(audit_rules(DOCKER + rules, host))
     for other in set(Occasion) - {occasion}:
         log.on_occasion(other)
