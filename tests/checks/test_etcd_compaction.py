@@ -47,7 +47,11 @@ def test_every_etcd_of_the_compose_files_compacts() -> None:
                 variables = (f"{key}={value}" for key, value in service.get("environment", {}).items())
                 place = f"{file.relative_to(ROOT)}: {name}"
                 members[place] = f"{' '.join(variables)} {service.get('command', '')}"
-    assert {"compose.yaml: etcd-1", "deploy/compose.yaml: etcd-1", "deploy/stack.yaml: etcd-3"} <= members.keys()
+    assert {
+        "compose.yaml: etcd-1",
+        "deploy/compose.yaml: etcd-1",
+        "deploy/stack.yaml: etcd-3",
+    } <= members.keys()
     assert [name for name, settings in members.items() if not compacts(settings)] == []
 
 
