@@ -157,6 +157,9 @@ class Agent:
             deps.control, self.faults, deps.clock, self.address_book.node_at_control_address
         )
         self.calls = wrap.control(TimedControlRpcTransport(calls, self.call_times))
+        self.outside = FaultyPortPublisher(
+            AccessLimitedPortPublisher(deps.outside, self.own, self.swarm_cache), self.faults, deps.clock
+        )
         self.peers = PeerReachability(
             self.config.name, self.swarm_cache, self.calls, deps.clock, self.telemetry
         )
@@ -280,10 +283,7 @@ class Agent:
         self.instances = instances = ContainerInstanceRegistry(records, self.layers, runtimes, clock)
         is_live = deps.new_runtime is not None
         self.machine.host.stack.tcp.sends_super_frames = self.simulated.sends_super_frames = is_live
-        outside = FaultyPortPublisher(
-            AccessLimitedPortPublisher(deps.outside, self.own, self.swarm_cache), self.faults, deps.clock
-        )
-        self.port_mapper = PortMapper(self.machine, outside, self.drivers, clock, self.tasks)
+        self.port_mapper = PortMapper(self.machine, self.outside, self.drivers, clock, self.tasks)
         self.sandboxes = sandboxes = SandboxBuilder(
             self.host,
             self.controller.find,
@@ -486,7 +486,14 @@ def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
         agent.config, agent.swarm_cache, agent.faults, agent.underlay, deps.clock, changes
     )
     host = HostParts(
-        agent.machine, agent.underlay, fast_path_policy, cuts, deps.clock, deps.telemetry, changes
+        agent.machine,
+        agent.underlay,
+        agent.outside,
+        fast_path_policy,
+        cuts,
+        deps.clock,
+        deps.telemetry,
+        changes,
     )
     return (deps.new_runtime(agent.clock, agent.rng, agent.counters, host),)
 

@@ -43,12 +43,14 @@ class FaultyPortPublisher:
         self._table = table
         self._clock = clock
         self._link = FaultyLanLink(table, clock)
+        self.on_traffic: Callable[[], None] = lambda: None
 
     def open_real_port(
         self, port: HostPort, connect: Callable[[], Awaitable[ProgramConnection]]
     ) -> RealMachinePortHandle:
 
         async def wait_if_port_blocked(tracked: PacketConntrackState) -> None:
+            self.on_traffic()
             if port.is_published:
                 await self.wait_until_port_open(tracked)
 

@@ -12,13 +12,18 @@ from enum import Enum, auto
 from ipaddress import IPv4Network
 from typing import Any, NamedTuple
 
+from ..config import CONTROL_PORT, DATA_PORT
 from ..drivers.machine import LAN_INTERFACE, HostNetworkHardware
 from ..model.address import format_ip, is_link_local
 from ..stack.interface import LOOPBACK, is_loopback
 from ..stack.sandbox import Sandbox
+from .control import GOSSIP_PORT
 from .netlink import Device, KernelNetwork
 
 _BYPASS = "frames between the containers of a bridge do not pass the host's kernel; use `shoal chaos`"
+_OUTSIDE = "connections from your own machine do not pass it; connect from a container, or use `shoal chaos`"
+_INBOUND_HOOKS = "prerouting", "input", "forward"
+_SWARM_PORTS = CONTROL_PORT, DATA_PORT, GOSSIP_PORT
 _DOCKER_CHAIN = "ip", "filter", "DOCKER-FORWARD"
 _Chain = tuple[str, str, str]
 """Family, table and name."""
@@ -38,6 +43,8 @@ class Occasion(Enum):
     """Docker's rules lead a connection to a published port."""
     PARENT = auto()
     """The host has a macvlan or ipvlan network."""
+    REAL_MACHINE = auto()
+    """A program of the real machine connects to a port of the host."""
 
 
 class IneffectiveChange(NamedTuple):
@@ -122,6 +129,8 @@ def _reachable_rules(
 def _audit_chain(key: _Chain, chain: Mapping[str, Any]) -> Iterator[IneffectiveChange]:
     family, table, name = key
     what = f"the chain {name} of {family} {table}"
+    if chain.get("policy") == "drop" and chain["hook"] in _INBOUND_HOOKS:
+        yield IneffectiveChange(what, _OUTSIDE, Occasion.REAL_MACHINE)
     if family in ("ip6", "inet"):
         yield IneffectiveChange(what, "IPv6 does not pass the host's firewall", Occasion.IPV6)
     elif family == "netdev" and chain.get("dev", LAN_INTERFACE) == LAN_INTERFACE:
@@ -141,6 +150,10 @@ def _audit_rule(
         yield "rules do not see the sender's MAC address; select its IP address", Occasion.AT_ONCE
     if "physdev" in extensions or (base["hook"] == "forward" and not accepts and _is_bridged(equals, host)):
         yield _BYPASS, Occasion.AT_ONCE
+    blocks = "REJECT" in extensions or any("drop" in step or "reject" in step for step in rule)
+    is_for_hosts = "ip saddr" in equals or equals.get("tcp dport", equals.get("udp dport")) in _SWARM_PORTS
+    if blocks and base["hook"] in _INBOUND_HOOKS and not is_for_hosts:
+        yield _OUTSIDE, Occasion.REAL_MACHINE
     if any("flow" in step for step in rule):
         yield "the host offloads no flows", Occasion.AT_ONCE
     # As on Docker, a verdict can override only the rules of the same table.

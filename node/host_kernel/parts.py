@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from ..chaos.fast_path_policy import FastPathPolicy
+from ..chaos.outside import FaultyPortPublisher
 from ..chaos.underlay import FaultyUnderlay
 from ..drivers.machine import HostNetworkHardware
 from ..interfaces import Clock, Telemetry
@@ -17,6 +18,7 @@ class HostParts:
 
     machine: HostNetworkHardware
     underlay: FaultyUnderlay
+    outside: FaultyPortPublisher
     fast_path: FastPathPolicy
     cuts: ControlPlaneCuts
     clock: Clock

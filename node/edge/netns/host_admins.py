@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
 
-from ...host_kernel.audit import IneffectiveChange
+from ...host_kernel.audit import IneffectiveChange, Occasion
 from ...host_kernel.parts import HostParts
 from ...host_kernel.reports import IneffectiveChangeLog
 from ...runtime.console import Console
@@ -35,6 +35,7 @@ class HostNetworkAdmins:
         """
         self._log.add_container(program.console, is_terminal=program.container.spec.tty)
         if self._preparing is None:
+            self._parts.outside.on_traffic = partial(self._log.on_occasion, Occasion.REAL_MACHINE)
             self._preparing = start_task(self._take_over(sandbox), "takeover of the host network")
         await asyncio.shield(self._preparing)
         return partial(self._audit, program.console, ended)

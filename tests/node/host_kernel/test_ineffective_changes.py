@@ -61,7 +61,7 @@ def test_a_rule_is_named_when_it_first_lacks_its_effect(rules, occasion):
     host.bridges["docker0"] = {}
     log = IneffectiveChangeLog(named := [], SimpleNamespace(emit=lambda event, **fields: None))
     log.set_current(audit_rules(DOCKER + rules, host))
-    for other in set(Occasion) - {occasion}:
+    for other in set(Occasion) - {occasion, Occasion.REAL_MACHINE}:
         log.on_occasion(other)
     assert len(named) == (occasion is Occasion.AT_ONCE)
     log.on_occasion(occasion)
