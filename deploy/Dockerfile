@@ -51,7 +51,8 @@ RUN if [ "$USER_ID" -eq 0 ] || [ "$GROUP_ID" -eq 0 ]; then \
         --home-dir /var/lib/shoal --no-create-home shoal \
     && install --directory --owner shoal --group shoal --mode 0700 \
         /var/lib/shoal /run/shoal/host-keys /run/shoal/etcd-keys /run/shoal/broker \
-    && chmod 644 /etc/shoal-console.sh && echo '. /etc/shoal-console.sh' >>/etc/bash.bashrc
+    && chmod 644 /etc/shoal-console.sh && echo '. /etc/shoal-console.sh' >>/etc/bash.bashrc \
+    && echo 'PATH=/var/lib/shoal/venv/bin:/opt/shoal/bin:$PATH:/usr/sbin' >/etc/profile.d/shoal.sh
 # Until `shoal env` names another host, docker commands go to node-1. crun needs a runtime directory.
 ENV PATH=/var/lib/shoal/venv/bin:/opt/shoal/bin:/usr/local/bin:/usr/bin:/usr/sbin LANG=C.UTF-8 \
     BASH_ENV=/etc/shoal-console.sh SHOAL_HOME=/var/lib/shoal/clusters \

@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import http.client
 import json
+import os
 import select
 import shutil
 import socket
@@ -255,6 +256,12 @@ def _run_without_event_loop(call: Coroutine[None, None, Outcome]) -> Outcome:
     except StopIteration as end:
         return cast("Outcome", end.value)
     raise AssertionError("a blocking request has yielded")
+
+
+def environment_without_own_engine() -> dict[str, str]:
+    """Return the environment without the variables that would keep `docker` from a node's unix socket."""
+    own = ("DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH")
+    return {name: value for name, value in os.environ.items() if name not in own}
 
 
 def list_node_containers(entry: NodeEntry, *, ended: bool = False) -> list[dict[str, Any]] | None:

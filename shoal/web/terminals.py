@@ -17,6 +17,7 @@ from typing import Annotated
 import msgspec
 from aiohttp import WSMsgType, web
 
+from shoal.cluster.engine_client import environment_without_own_engine
 from shoal.node.config import NodeConfig
 from shoal.node.edge.oci.streams import read_pipe_chunks, write_input
 
@@ -33,7 +34,7 @@ async def serve_terminal(socket: web.WebSocketResponse, config: NodeConfig, cont
     """
     ours, theirs = os.openpty()
     os.set_blocking(ours, False)
-    environment = {key: value for key, value in os.environ.items() if key != "DOCKER_CONTEXT"}
+    environment = environment_without_own_engine()
     environment |= {"DOCKER_HOST": f"unix://{config.socket_path}", "DOCKER_BUILDKIT": "0", "TERM": "xterm"}
     with open(ours, "rb"):  # noqa: ASYNC230 - only to close the descriptor
         try:

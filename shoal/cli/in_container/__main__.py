@@ -92,9 +92,12 @@ async def _serve_compose_hosts() -> None:
             print('Warning: not all hosts have joined: see "docker compose logs node"', file=sys.stderr)
             break
         await asyncio.sleep(POLL_S)
-    _, page = await asyncio.to_thread(compose_hosts.connect)
-    print(f"See the cluster in your browser: {page}", file=sys.stderr)
     again = suggested_command("up -d")
+    try:
+        _, page = await asyncio.to_thread(compose_hosts.connect)
+        print(f"See the cluster in your browser: {page}", file=sys.stderr)
+    except ClusterError as error:
+        print(f'Warning: {error}. "{again}" tries again', file=sys.stderr)
     _report_ready(f'docker commands go to node-1. "{again}" prints the address of the live page.')
     await watching
 

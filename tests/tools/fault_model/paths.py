@@ -10,8 +10,8 @@ from contextlib import asynccontextmanager, closing
 from dataclasses import dataclass, field
 from functools import partial
 
-from shoal.cli.commands import metrics
 from shoal.cluster import lifecycle
+from shoal.cluster.hosts.logs import HostLogs
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.cluster.record import Cluster
@@ -105,7 +105,7 @@ def _frames(cluster: Cluster) -> Counter[str]:
     """Return shoal_frames_total of all nodes, by stage."""
     frames: Counter[str] = Counter()
     for node in cluster.nodes:
-        text = metrics._fetch_metrics(node.config)
+        text = HostLogs(node.config).read_metrics()
         for stage, number in re.findall(r'shoal_frames_total{stage="(\w+)"} (\S+)', text):
             frames[stage] += int(float(number))
     assert frames["transmitted"], "the metrics count no frames"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import json
-import os
 import shutil
 import tarfile
 from collections.abc import Sequence
@@ -12,7 +11,7 @@ from pathlib import Path
 from typing import IO
 from urllib.parse import quote
 
-from shoal.cluster.engine_client import EngineApiError, EngineClient
+from shoal.cluster.engine_client import EngineApiError, EngineClient, environment_without_own_engine
 from shoal.cluster.testbed.compose_files import run_command
 from shoal.cluster.testbed.images.local_engines import TRANSFER_S
 from shoal.node.model.image import parse_image_document
@@ -28,7 +27,7 @@ class ImageTransferFailed(Exception):
 
 def docker_environment_for_socket(socket: Path) -> dict[str, str]:
     """Return the environment in which the docker command uses the host at ``socket``."""
-    own = {key: value for key, value in os.environ.items() if key != "DOCKER_CONTEXT"}
+    own = environment_without_own_engine()
     return {**own, "DOCKER_HOST": f"unix://{socket}", "DOCKER_BUILDKIT": "0"}
 
 
