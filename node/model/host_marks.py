@@ -9,6 +9,6 @@ DNAT_MAC_PREFIX = bytes.fromhex("0654")
 
 So the kernel needs no list of published ports, which could be out of date.
 """
-OWN_TABLE = "shoal_host"
+OWN_TABLE, DNAT_TABLE = "shoal_host", "shoal_ports"
 UPLINK_PREFIX = "shoal"
 """Begins the name of the bridge port that leads to the node's switchboard."""

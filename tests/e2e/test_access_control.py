@@ -16,13 +16,13 @@ from shoal.cluster.layout import etcd_address
 from shoal.cluster.processes import find_cluster_processes
 from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster
 from shoal.kvstore.etcd_connection import SERVER_NAME
-from shoal.node.config import CONTROL_PORT, JOIN_PORT, METRICS_PORT
+from shoal.node.config import CONTROL_PORT, JOIN_PORT, METRICS_PORT, OPERATOR_PORT
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.interfaces import NodeUnreachable
 from tests.support.session import need_command
 from tests.support.waiting import TIMEOUT_S
 
-KNOWN_PORTS = {ETCD_CLIENT_PORT, ETCD_PEER_PORT, CONTROL_PORT, JOIN_PORT, METRICS_PORT}
+KNOWN_PORTS = {ETCD_CLIENT_PORT, ETCD_PEER_PORT, CONTROL_PORT, JOIN_PORT, METRICS_PORT, OPERATOR_PORT}
 """Each is knocked at below; another one has to come with a test of what strangers get there."""
 
 
@@ -73,6 +73,7 @@ def test_plain_http_gets_no_answer_but_that_a_password_is_missing(cluster: Clust
     assert said(node, METRICS_PORT, "GET", "/metrics") == 401
     for address, port, path in (
         (node, CONTROL_PORT, "/"),
+        (node, OPERATOR_PORT, "/_ping"),
         (node, JOIN_PORT, "/authority"),
         (store, ETCD_CLIENT_PORT, "/metrics"),
         (store, ETCD_PEER_PORT, "/members"),

@@ -11,8 +11,9 @@ import socket
 from pathlib import Path
 from typing import Any, TypedDict
 
-from ...model.host_marks import DNAT_MAC_PREFIX, OWN_TABLE, RETURN_MAC, RETURN_MARK
+from ...model.host_marks import DNAT_MAC_PREFIX, DNAT_TABLE, OWN_TABLE, RETURN_MAC, RETURN_MARK
 from . import interfaces as devices
+from .host_dnat import install_dnat
 from .nftables import NftCommandRunner
 
 NEEDED_SETTINGS = {
@@ -39,10 +40,6 @@ table ip {OWN_TABLE} {{
   chain zones {{
     type filter hook prerouting priority -250;
     @ll,48,16 0x{DNAT_MAC_PREFIX.hex()} ct original zone set @ll,80,16;
-  }}
-  chain published {{
-    type nat hook prerouting priority -99;
-    meta l4proto {{ tcp, udp }} @ll,48,16 0x{DNAT_MAC_PREFIX.hex()} dnat to @ll,64,32 : @nh,32,16;
   }}
   chain returning {{
     type filter hook input priority 2000000000;
@@ -105,7 +102,10 @@ def install(nft: NftCommandRunner) -> list[int]:
         for opened in returning:
             devices.filter_by_mark(opened, RETURN_MARK, is_wanted=True)
         devices.write_sysctls(SETTINGS)
+        owner = open_raw(socket.AF_NETLINK, _NETLINK_NETFILTER)
+        install_dnat(owner)
         nft.run_commands(_RULES, keeps_socket=True)
+        owner.detach()  # the table lasts as long as this process
         return [opened.detach() for opened in (asking, routes, rules, sending, *returning)]
 
 
@@ -139,7 +139,7 @@ def _read_tables(nft: NftCommandRunner) -> list[dict[str, Any]]:
     """Return the contents of all tables but Shoal's, for whose flag libnftables 1.0.6 writes broken JSON."""
     items = []
     for table in nft.run_commands("list tables").splitlines():
-        if table.split()[1:3] == ["ip", OWN_TABLE]:
+        if table.split()[1:3] in (["ip", OWN_TABLE], ["ip", DNAT_TABLE]):
             continue
         try:
             items += json.loads(nft.run_commands(f"list {table}", as_json=True))["nftables"]

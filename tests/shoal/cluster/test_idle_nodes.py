@@ -17,12 +17,16 @@ NODE = "import select, time; loop = select.epoll(); loop.register(0); loop.poll(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("trouble", ["frozen", "blocked", "dead"])
-def test_a_node_in_trouble_is_not_idle(trouble):
+def test_a_node_in_trouble_is_not_idle(trouble, monkeypatch):
     with subprocess.Popen(
         [sys.executable, "-Suc", NODE], stdin=subprocess.PIPE, stdout=subprocess.PIPE
     ) as node:
         try:
-            is_idle, deadline = IdleNodeCheck(lambda _: SimpleNamespace(process=node)), time.monotonic() + 20
+            cluster = SimpleNamespace(
+                name="c", is_remote=False, node_by_name=lambda _: SimpleNamespace(process=node)
+            )
+            monkeypatch.setattr("shoal.cluster.live.idle_nodes.require_running_cluster", lambda _: cluster)
+            is_idle, deadline = IdleNodeCheck(cluster), time.monotonic() + 20
             while not is_idle("node-1"):
                 assert time.monotonic() < deadline, Path(f"/proc/{node.pid}/wchan").read_text()
                 time.sleep(0.01)

@@ -30,7 +30,10 @@ async def test_nodes_that_refuse_or_never_begin_are_named_once(tmp_path, monkeyp
     monkeypatch.setattr(live, "RETRY_S", 0.01)
     messages = []
     listener = SimpleNamespace(emit=messages.append, show_progress=lambda _: None)
-    entries = [SimpleNamespace(config=SimpleNamespace(name=n)) for n in ("good", "late", "elsewhere", "slow")]
+    entries = [
+        SimpleNamespace(config=SimpleNamespace(name=n), is_remote=False)
+        for n in ("good", "late", "elsewhere", "slow")
+    ]
     with (tmp_path / "out.pcapng").open("wb") as file:
         capture = live.Capture("test", CaptureOutputWriter(file.fileno()), listener, str)
         await capture.run(entries, CaptureFilter(), live.CaptureLimits(seconds=0.1))

@@ -38,7 +38,11 @@ def record(*programs, lines=(), gaps=(), marks="", workloads=(), **keys):
         "docker": SimpleNamespace(containers={}, knows_all=True),
         "expectations": SimpleNamespace(unchecked={}),
         "parties": SimpleNamespace(
-            troubles=[], lapses={}, tests_programs=True, attribute_blame=lambda verdict: verdict
+            troubles=[],
+            lapses={},
+            ineffective_changes={},
+            tests_programs=True,
+            attribute_blame=lambda verdict: verdict,
         ),
     }
     fields = {name: keys.pop(name, usual) for name, usual in fields.items()}
