@@ -28,6 +28,7 @@ A crash is not guaranteed: the program may never make the chosen call.
 
 from __future__ import annotations
 
+import functools
 import random
 import re
 from collections import Counter
@@ -35,7 +36,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import Literal, NamedTuple, TypeAlias
 
-Call: TypeAlias = Literal["sync", "rename", "create", "truncate", "remove"]
+Call: TypeAlias = Literal["sync", "rename", "create", "truncate", "remove", "write"]
 When: TypeAlias = Literal["before", "after"]
 
 DEFAULT_RANKS = 8
@@ -73,6 +74,7 @@ class CrashPointSpec:
     nth: int | None = None
 
 
+@functools.lru_cache(maxsize=256)
 def mask_variable_path_parts(path: str) -> str:
     """Return a path with `#` in place of its numbers and random names."""
     return _VARYING.sub("#", path)

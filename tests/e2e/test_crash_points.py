@@ -72,6 +72,8 @@ def found_after(swarm: shoal.Swarm, name: str, point: dict, program: str = SAVES
     ("when", "call", "found"),
     [
         ("after", "create", "new.17="),
+        ("before", "write", "new.17="),
+        ("after", "write", "new.17=abc"),
         ("before", "truncate", "new.17=abc"),
         ("before", "rename", "new.17=a"),
         ("after", "rename", "state=a"),

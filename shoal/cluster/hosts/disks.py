@@ -6,10 +6,10 @@ import itertools
 import time
 from pathlib import Path
 
-from shoal.node.edge.keeper.disk import status
+from shoal.node.edge.keeper.disk import seen_calls, status
 from shoal.node.edge.keeper.disk.crash_files import CrashPointFile
 from shoal.node.edge.keeper.disk.fault_files import DiskFault, DiskFaultInjectionFile
-from shoal.node.model.crash_points import CrashPointSpec
+from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
 from shoal.node.model.ext4 import DiskModel
 
 
@@ -79,6 +79,10 @@ class HostDisks:
         """Remove a crash point, so that its volumes accept writes again."""
         if (file := self._crash_points.pop(point, None)) is not None:
             file.close()
+
+    def seen_disk_calls(self, volume: str) -> list[tuple[DiskCallPattern, int]]:
+        """Return each kind of call that a volume has seen, with its count. Paths are relative."""
+        return list(seen_calls.read(self._volume_path(volume)).items())
 
     def cut_power(self, volume: str, model: DiskModel) -> status.FuseVolumeStatus | None:
         """Make a volume lose unsynced changes at its next mount. Return its counters; None if it has none."""

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import posixpath
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
 from shoal.cluster.hosts.client import HostUnreachable
 from shoal.cluster.hosts.disks import HostDisks
 from shoal.node.edge.keeper.disk import fault_files, status
-from shoal.node.model.crash_points import CrashPointSpec
+from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
 from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.schema.crash_point import CrashPoint
@@ -52,6 +54,17 @@ class LiveDataFolderFaultInjector:
             raise
         return armed
 
+    def seen_disk_calls(self) -> dict[DiskCallPattern, int]:
+        """Return how often the folders have seen each kind of call. Raises Unsupported."""
+        try:
+            return {
+                DiskCallPattern(site.call, posixpath.normpath(f"{path}/{site.file}")): count
+                for path, volume in self.volumes.items()
+                for site, count in self.disks.seen_disk_calls(volume)
+            }
+        except OSError as error:
+            raise Unsupported(f"the disk calls of {self.name} cannot be read: {error}") from None
+
     def cut_power(self, model: DiskModel) -> PowerFailureDataLoss:
         """Inject a power failure: at its next start, the container loses its unsynced writes."""
         losses = []
@@ -69,6 +82,7 @@ class LiveDataFolderFaultInjector:
             lambda: any(
                 lost and lost.needs_strict_model for lost in map(_VolumeDataLoss.lost_changes, losses)
             ),
+            lambda: "; ".join(f"{calls} in {loss.path}" for loss in losses if (calls := loss.undone_calls())),
         )
 
 
@@ -109,6 +123,11 @@ class _VolumeDataLoss:
             self._lost = self._lost or self.disks.lost_changes(self.volume, self.counters.mounts)
         return self._lost
 
+    def undone_calls(self) -> str:
+        """Name the calls that the power failure undid; "" if there are none, or they are not known yet."""
+        lost = self.lost_changes()
+        return _format_paths(lost.undone, lost.undone_total, len(lost.undone)) if lost else ""
+
     def describe(self) -> str:
         """Describe how much of the volume was unsynced at the power failure, and which files lost data."""
         counters, writes = self.counters, counted(self.counters.writes, "write")
@@ -121,6 +140,8 @@ class _VolumeDataLoss:
                 text += f", and lost changes of {paths or 'none'}"
                 if lost.needs_strict_model:
                     text += " (only in the strict disk model)"
+                if lost.undone:
+                    text += f": the power failure undid {self.undone_calls()}"
         if counters.written_back:
             text += (
                 f" (its undo log was full {counted(counters.written_back, 'time')}, and then kept changes)"
@@ -128,6 +149,6 @@ class _VolumeDataLoss:
         return text
 
 
-def _format_paths(paths: list[str], count: int, most: int) -> str:
+def _format_paths(paths: Sequence[str], count: int, most: int) -> str:
     shown = ", ".join(path if path.isprintable() else ascii(path) for path in paths[:most])
     return shown + (f" and {count - most:,} more" if count > most else "")

@@ -16,7 +16,7 @@ from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.table import FaultCount
 from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.node.errors import NodeError, TimedOut
-from shoal.node.model.crash_points import CrashPointSpec
+from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
 from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.schema.crash_point import CrashPoint
@@ -90,6 +90,8 @@ class PowerFailureDataLoss:
     """Returns a summary of the effect. It includes the lost data only once the container has restarted."""
     needs_strict_model: Callable[[], bool] = lambda: False
     """Returns whether it is known to have lost something that the ext4 model keeps."""
+    undone_calls: Callable[[], str] = lambda: ""
+    """Returns the calls that it is known to have undone, such as "the rename of a to b in /data"."""
 
 
 class ArmedCrashPoint(Protocol):
@@ -110,6 +112,12 @@ class DataFolderFaultInjector(Protocol):
 
     async def arm_crash_point(self, point: CrashPoint, seed: str) -> ArmedCrashPoint:
         """Arm a crash point, at which the container's program will be stopped. Raises Unsupported."""
+
+    def seen_disk_calls(self) -> Mapping[DiskCallPattern, int]:
+        """Return how often the folders have seen each kind of call since they exist. Raises Unsupported.
+
+        Each key gives the `call` and the `file` of a crash point.
+        """
 
     def cut_power(self, model: DiskModel) -> PowerFailureDataLoss:
         """Discard the unsynced data in the folders, as a power failure does. Kill the container first."""

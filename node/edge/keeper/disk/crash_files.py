@@ -33,6 +33,7 @@ from ....model.crash_points import (
     mask_variable_path_parts,
 )
 from .fault_files import FAULTS, DiskFaultReader
+from .seen_calls import SeenCallCounter
 
 CALL_S = 0.01
 """How long the call at a crash point takes. Other threads go on meanwhile, as they do with a real disk."""
@@ -90,8 +91,8 @@ class CrashPointMonitor:
     In all methods, ``thread`` is the id of the program's thread that makes the operation.
     """
 
-    def __init__(self, faults: DiskFaultReader) -> None:
-        self._faults = faults
+    def __init__(self, faults: DiskFaultReader, seen: SeenCallCounter) -> None:
+        self._faults, self._seen = faults, seen
         self._sites = Counter[DiskCallPattern]()
         self._listed: list[str] = []
         self._points: dict[str, _ArmedCrashPoint | None] = {}
@@ -119,7 +120,11 @@ class CrashPointMonitor:
         if not (paths := [name for name in names if name is not None]):
             return
         pattern = mask_variable_path_parts(paths[-1])
-        count_disk_call(self._sites, DiskCallPattern(call, pattern))
+        site = DiskCallPattern(call, pattern)
+        if site not in self._sites and not _is_in_container(thread):
+            return
+        count_disk_call(self._sites, site)
+        self._seen.count(site)
         for stem, armed in self._points.items():
             if armed is None or (now := time.monotonic()) > armed.until or not _is_in_container(thread):
                 continue

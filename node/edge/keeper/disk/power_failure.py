@@ -27,6 +27,7 @@ from .inodes import Inode, VolumeInodeManager
 from .journal import is_commit_due
 from .status import LostChanges, PowerCut
 from .undo_log import Entry, FileStateAtLastSync, UndoLog
+from .undone_calls import describe_undone_calls
 
 
 def recover(inodes: VolumeInodeManager, log: UndoLog, rng: random.Random, cut: PowerCut) -> LostChanges:
@@ -35,6 +36,7 @@ def recover(inodes: VolumeInodeManager, log: UndoLog, rng: random.Random, cut: P
     The undo log and the trash are empty afterwards. Raises OSError.
     """
     lost: list[str] = []
+    undone: list[str] = []
     needs_strict = False
     if log.files or log.names or log.owners:
         found = _find_logged_inodes(inodes, log)
@@ -44,6 +46,7 @@ def recover(inodes: VolumeInodeManager, log: UndoLog, rng: random.Random, cut: P
         paths = {inodes.relative_path_of(found[number]) for number in log.files}
         paths |= {inodes.relative_path_of(found[directory], name) for directory, name in log.names}
         lost = sorted(filter(None, paths))
+        undone = describe_undone_calls(inodes, log, found)
         _restore_contents_and_owners(inodes, log, found)
         _restore_directory_entries(inodes, log, found)
     log.mark_all_durable()
@@ -52,7 +55,7 @@ def recover(inodes: VolumeInodeManager, log: UndoLog, rng: random.Random, cut: P
         inodes.delete_entry(inode, directory, name)
         inodes.close_oldest_descriptors()
     inodes.close_oldest_descriptors(0)
-    return LostChanges(len(lost), lost, needs_strict)
+    return LostChanges(len(lost), lost, needs_strict, undone, len(undone))
 
 
 def _find_logged_inodes(inodes: VolumeInodeManager, log: UndoLog) -> dict[int, Inode]:

@@ -154,7 +154,7 @@ def _recover_and_mount(volume: Path, relay: int) -> tuple[VolumeFuseServer, stat
     faults = DiskFaultReader(_open_directory(node, FAULTS), volume.name)
     device = os.open(DEVICE, os.O_RDWR)
     server = VolumeFuseServer(
-        device, volume, UndoableFolder(VolumeInodeManager(root, trash), log), faults, writer.counters, relay
+        device, volume, UndoableFolder(VolumeInodeManager(root, trash), log), faults, writer, relay
     )
     writer.record_mount(lost)
     options = f"fd={device},rootmode={stat.S_IFDIR:o},user_id=0,group_id=0,allow_other,default_permissions"

@@ -27,6 +27,7 @@ from .crash_files import CrashPointMonitor
 from .fault_files import DiskFaultReader
 from .folder import UndoableFolder
 from .inodes import Inode
+from .seen_calls import SeenCallCounter
 from .sync_relay import NEXT_MAPPABLE
 
 HEAL_S = 0.05
@@ -69,13 +70,13 @@ class VolumeFuseServer:
         volume: Path,
         folder: UndoableFolder,
         faults: DiskFaultReader,
-        counters: memoryview,
+        writer: status.FuseVolumeStatusWriter,
         relay: int,
     ) -> None:
         self._volume = volume
-        self._device, self._folder, self._faults, self._counters = device, folder, faults, counters
+        self._device, self._folder, self._faults, self._counters = device, folder, faults, writer.counters
         self._relay, self._has_power = relay, True
-        self._crashes = CrashPointMonitor(faults)
+        self._crashes = CrashPointMonitor(faults, SeenCallCounter(writer.directory))
         self._relay_threads: set[int] = set()
         self._known = FuseInodeTable(folder)
         self._changes = DirectoryEntryHandlers(self._known).handlers_by_opcode() | {
@@ -187,6 +188,7 @@ class VolumeFuseServer:
         if not how & _FROM_CACHE:  # the kernel would drop a refused page of a mapping, and never retry
             self._crashes.refuse_changes_after_crash(thread)
             size = self._apply_error_faults(inode, offset, size)
+            self._crashes.stop_at_crash_point(thread, "write", [self._folder.inodes.relative_path_of(inode)])
         done = self._folder.write(inode, offset, view[_DATA : _DATA + size])
         self._counters[status.WRITES] += 1
         return _WRITE_OUT.pack(done)

@@ -13,6 +13,7 @@ import mmap
 import os
 import struct
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
@@ -66,6 +67,9 @@ class LostChanges(NamedTuple):
     total: int
     paths: list[str]
     needs_strict_model: bool = False
+    undone: Sequence[str] = ()
+    """The first few calls that it undid, such as "the rename of a to b"."""
+    undone_total: int = 0
 
 
 class FuseVolumeStatusWriter:
@@ -75,7 +79,7 @@ class FuseVolumeStatusWriter:
     """
 
     def __init__(self, directory: int) -> None:
-        self._directory = directory
+        self.directory = directory
         file = os.open(_STATUS, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600, dir_fd=directory)
         fcntl.flock(file, fcntl.LOCK_EX)
         os.pwrite(file, os.pread(file, _COUNTERS.size, 0).ljust(_COUNTERS.size, b"\0"), 0)
@@ -86,13 +90,14 @@ class FuseVolumeStatusWriter:
 
         ``lost`` describes the changes that were discarded if a power failure ended the previous mount.
         """
-        losses = dict(list(_read_lost_changes(self._directory).items())[1 - LOSSES_MAX :])
+        losses = dict(list(_read_lost_changes(self.directory).items())[1 - LOSSES_MAX :])
         first_paths = [path[:PATH_LENGTH_MAX] for path in lost.paths[:PATHS_MAX]]
-        losses[str(self.counters[_MOUNTS])] = lost._replace(paths=first_paths)
+        undone = [call[: 2 * PATH_LENGTH_MAX] for call in lost.undone[:PATHS_MAX]]
+        losses[str(self.counters[_MOUNTS])] = lost._replace(paths=first_paths, undone=undone)
         for name in (POWER_CUT, _LOSSES):
             with contextlib.suppress(FileNotFoundError):
-                os.unlink(name, dir_fd=self._directory)
-        opened = os.open(_LOSSES, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600, dir_fd=self._directory)
+                os.unlink(name, dir_fd=self.directory)
+        opened = os.open(_LOSSES, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600, dir_fd=self.directory)
         with open(opened, "w") as file:
             json.dump(losses, file)
         self.counters[FILES] = self.counters[NAMES] = self.counters[WRITTEN_BACK] = 0
@@ -171,6 +176,6 @@ def is_file_locked(path: Path) -> bool:
 def _read_lost_changes(directory: int) -> dict[str, LostChanges]:
     try:
         with open(os.open(_LOSSES, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=directory)) as file:
-            return {mount: LostChanges(*fields) for mount, fields in json.loads(file.read(1 << 20)).items()}
+            return {mount: LostChanges(*fields) for mount, fields in json.loads(file.read(4 << 20)).items()}
     except (FileNotFoundError, ValueError):  # a power failure can cut it
         return {}

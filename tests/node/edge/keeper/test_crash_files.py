@@ -5,9 +5,9 @@ from contextlib import nullcontext
 
 import pytest
 
-from shoal.node.edge.keeper.disk import crash_files
+from shoal.node.edge.keeper.disk import crash_files, seen_calls, status
 from shoal.node.edge.keeper.disk.fault_files import FAULTS, DiskFaultReader
-from shoal.node.model.crash_points import CrashPointSpec
+from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
 
 THREAD = 7
 
@@ -16,7 +16,9 @@ THREAD = 7
 def monitor(tmp_path):
     (tmp_path / FAULTS).mkdir()
     directory = os.open(tmp_path / FAULTS, os.O_RDONLY)
-    yield crash_files.CrashPointMonitor(DiskFaultReader(directory, "volume"))
+    yield crash_files.CrashPointMonitor(
+        DiskFaultReader(directory, "volume"), seen_calls.SeenCallCounter(directory)
+    )
     os.close(directory)
 
 
@@ -41,3 +43,17 @@ def test_a_call_takes_effect_only_if_the_crash_is_after_it(monitor, tmp_path, mo
         sync("state")
     point.close()
     sync("state")
+
+
+def test_the_seen_calls_outlive_a_server_that_was_killed_within_a_line(tmp_path):
+    (tmp_path / status.DISK).mkdir()
+    directory = os.open(tmp_path / status.DISK, os.O_RDONLY)
+    write, sync = DiskCallPattern("write", "#.log"), DiskCallPattern("sync", "a\nb")
+    for sites in ([write] * 10, [sync, write]):
+        counter = seen_calls.SeenCallCounter(directory)
+        for site in sites:
+            counter.count(site)
+        with (tmp_path / status.DISK / "calls").open("a") as file:
+            file.write('["ren')
+    os.close(directory)
+    assert seen_calls.read(tmp_path) == {write: 11, sync: 1}
