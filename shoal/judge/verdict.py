@@ -99,6 +99,24 @@ class Line(msgspec.Struct, frozen=True, kw_only=True):
 
 
 @dataclass(frozen=True, slots=True)
+class Harm:
+    """When the damage behind a finding was done, which can be long before it was found, and by what."""
+
+    since: float
+    until: float
+    seen_at: float
+    """The moment that reports show: the first sign of the damage, such as a failed request."""
+    is_lasting: bool = False
+    """Whether something worked or existed at ``since``, and is broken or gone from then on."""
+    written_at: float | None = None
+    """When the lost write was confirmed, if no read has ever returned it."""
+    steps: tuple[int, ...] = ()
+    """The timeline positions of the fault that is shown to be the cause, one for each of its targets."""
+    remark: str = ""
+    """The lines about the cause with which the finding's message ends."""
+
+
+@dataclass(frozen=True, slots=True)
 class Finding:
     """One violation that a run or a judge has found, with its evidence."""
 
@@ -128,6 +146,12 @@ class Finding:
     """Whether a faster machine would give this finding, too."""
     is_unknown: bool = field(default=False, compare=False)
     """Whether Shoal could not get the result of the step or request. That makes the run undecided."""
+    harm: Harm | None = field(default=None, compare=False)
+
+    @property
+    def harm_seen_at(self) -> float:
+        """The moment whose events, messages and output explain the finding."""
+        return self.harm.seen_at if self.harm else self.at
 
     @property
     def labelled(self) -> str:

@@ -90,6 +90,10 @@ class FaultHistory:
             self.close(fault, "time")
         return list(self._open)
 
+    def count_ended_faults(self) -> int:
+        """Return how many faults are over."""
+        return self.dropped + len(self.faults) - len(self.active_faults())
+
     def had_fault_since(self, since: float) -> bool:
         """Return whether a fault was in force after this time."""
         return bool(self.active_faults()) or any(

@@ -50,6 +50,8 @@ class WorkloadModel:
     """Whether a read removes what it returns."""
     write_replaces: ClassVar[bool] = False
     """Whether a write hides the earlier writes of its key."""
+    has_checkups: ClassVar[bool] = False
+    """Whether one read returns all writes, so that a read after each recovery can date a loss."""
     prints_counts: ClassVar[bool] = False
     """Whether a write usually answers with the new size."""
 

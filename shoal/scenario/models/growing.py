@@ -12,6 +12,7 @@ class SetModel(WorkloadModel):
     """Clients add distinct values. A read returns all of them."""
 
     name, functions, reads = "set", {"add": "write", "read": "values"}, 0.0
+    has_checkups = True
 
 
 class CounterModel(WorkloadModel):

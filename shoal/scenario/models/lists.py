@@ -79,3 +79,4 @@ class AppendOnlyLogModel(WorkloadModel):
     """Clients append distinct values to a log. A read returns a prefix of the log."""
 
     name, functions, reads, prints_counts = "log", {"append": "write", "read": "values"}, 0.05, True
+    has_checkups = True

@@ -20,6 +20,7 @@ from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.models.base import Request
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.workload.checkups import CheckupReader
 from shoal.scenario.workload.operations import NEW_KEY, Client, OperationRunner
 from shoal.scenario.workload.programs import (
     ClientStartThrottle,
@@ -63,6 +64,7 @@ class WorkloadRunner:
         self._operations = OperationRunner(
             self._recording, testbed.now, self._pause_between_statements if spec.pause else None
         )
+        self._checkups = CheckupReader(self._recording, faults, testbed.now)
         self._clients: dict[str, Client] = {}
         self._starts = {container: ClientStartThrottle(testbed) for container in spec.source_containers}
         self._is_stopping, self._has_stopped, self._is_over = (
@@ -199,7 +201,11 @@ class WorkloadRunner:
                     client, self._model.choose_next_operation(name)
                 )
                 if (operation.kind, operation.outcome) == ("write", "ok"):
-                    confirmed(operation.began)
+                    # A fault that waits for a write must not cut a checkup short, so it gets the next write.
+                    if await self._checkups.read_if_due(client):
+                        at = self._testbed.now()
+                    elif not self._checkups.in_flight:
+                        confirmed(operation.began)
 
     async def _check_initially_empty(self) -> None:
         """Read the system before the first write, and stop the workload if it holds data of an earlier run.

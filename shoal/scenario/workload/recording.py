@@ -33,3 +33,5 @@ class WorkloadRecording:
     recovery: Verdict = field(default_factory=Verdict)
     """The verdict on the key `recovery`. Its reasons do not yet begin with the workload's name."""
     notes: dict[str, None] = field(default_factory=dict)
+    checkups: list[OperationResult] = field(default_factory=list)
+    """The reads after each recovery. They date a loss, and do not affect the verdict."""

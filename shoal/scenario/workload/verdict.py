@@ -23,6 +23,7 @@ from shoal.scenario.results.workload_result import (
     periods_without_success,
     with_isolation_anomalies,
 )
+from shoal.scenario.workload.checkups import time_of_loss
 from shoal.scenario.workload.recording import WorkloadRecording
 
 
@@ -42,6 +43,8 @@ def judge_workload(recording: WorkloadRecording) -> WorkloadResult:
         undecided = recording.model.insufficient_coverage_reasons(recording.operations)
 
     operations = tuple(_operations_for_report(recording, judged.lost))
+    if lost := [operation for operation in operations if operation.is_lost]:  # a loss is the first headline
+        findings[0] = dataclasses.replace(findings[0], harm=time_of_loss(recording, lost, findings[0].at))
     outages = tuple(periods_without_success(operations, spec.every_s))
     sentence = _summary_sentence(recording, judged, undecided)
     if confirmed:

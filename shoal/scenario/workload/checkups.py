@@ -1,0 +1,85 @@
+"""Reads a set or a log after each recovery, and works out from all reads when a write was lost.
+
+Such a read is called a checkup. It is no part of the history, and so cannot change the verdict: a workload
+without reads allows replicas to lag.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from shoal.judge.verdict import Harm
+from shoal.scenario.faults.record import FaultHistory
+from shoal.scenario.models.base import Request, confirmed_writes
+from shoal.scenario.results.workload_result import OperationResult
+from shoal.scenario.workload.operations import Client, OperationRunner
+from shoal.scenario.workload.recording import WorkloadRecording
+
+ELEMENTS_MAX = 2_000_000
+"""The most values that all checkups may return together. Later losses are dated less exactly."""
+
+
+class CheckupReader:
+    """Lets one client of each container read once after the end of each fault.
+
+    The client reads directly after a confirmed write, so it does not hang in a system that is still down. An
+    extra client would not do, because an embedded database may allow only one process.
+    """
+
+    def __init__(self, recording: WorkloadRecording, faults: FaultHistory, now: Callable[[], float]) -> None:
+        self._model, self._faults = recording.model, faults
+        self._operations = OperationRunner(replace(recording, operations=recording.checkups), now)
+        self._asked = dict.fromkeys(recording.spec.source_containers, faults.count_ended_faults())
+        """How many faults had ended when each container began its last checkup."""
+        self.in_flight = 0
+
+    async def read_if_due(self, client: Client) -> bool:
+        """Read if a fault has ended since the last checkup in a client's container. Return its success."""
+        if not self._model.has_checkups or self._operations.elements >= ELEMENTS_MAX:
+            return False
+        ended = self._faults.count_ended_faults()
+        if self._asked[client.container] == ended:
+            return False
+        self._asked[client.container] = ended
+        self.in_flight += 1
+        try:
+            read = await self._operations.send_and_record(client, Request(self._model.read))
+        finally:
+            self.in_flight -= 1
+        return read.outcome == "ok"
+
+
+def time_of_loss(recording: WorkloadRecording, lost: Sequence[OperationResult], found_at: float) -> Harm:
+    """Return the period in which the first of the ``lost`` writes vanished.
+
+    It begins with the write, or with the last read that has it. It ends with the next read that lacks the
+    write although it has a later write, which lag does not explain; or else with the final reads.
+    """
+    reads: list[OperationResult] = []
+    if recording.model.has_checkups:
+        reads = [read for read in (*recording.operations, *recording.checkups) if read.has_values]
+        reads.sort(key=lambda read: read.began)
+    writes = {write.value: write for write in lost}
+    last_seen = dict(writes)
+    for read in reads:
+        last_seen |= dict.fromkeys(writes.keys() & read.result, read)
+    began = {write.value: write.began for write in confirmed_writes(recording.operations)}
+    readers = {read.container for read in reads if read.phase == "run"}
+    gone, until = list(writes), found_at
+    for read in reads:
+        newest = max((began.get(value, 0.0) for value in read.result), default=0.0)
+        lacked = [
+            value
+            for value, seen in last_seen.items()
+            if seen.ended <= read.began
+            and writes[value].ended <= newest
+            # Another replica may never have had the write.
+            and (seen.container == read.container or seen.container not in readers)
+        ]
+        if lacked:
+            gone, until = lacked, min(read.ended, found_at)
+            break
+    seen = min((last_seen[value] for value in gone), key=lambda seen: seen.began)
+    written_at = seen.ended if seen.kind == "write" else None
+    return Harm(seen.began, until, seen_at=until, is_lasting=True, written_at=written_at)
