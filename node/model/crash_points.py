@@ -14,6 +14,8 @@ than the rank. So after half of the time, any new site is hit at once, and a sec
 sites seen so far. It prefers sites that have recurred, because they are likely to come again. The time counts
 from the program's first matching call, because a recovery can begin late.
 
+A *sweep* draws nothing. It names the points that it has tried, and hits the first call that offers another.
+
 Invariants
 ----------
 
@@ -39,6 +41,7 @@ from typing import Literal, NamedTuple, TypeAlias
 Call: TypeAlias = Literal["sync", "rename", "create", "truncate", "remove", "write"]
 When: TypeAlias = Literal["before", "after"]
 
+MOMENTS: tuple[When, ...] = "before", "after"
 DEFAULT_RANKS = 8
 """How many sites the first draw assumes if none is known, as after a power failure."""
 MORE_SITES_RATE = 0.2
@@ -60,6 +63,10 @@ class DiskCallPattern(NamedTuple):
     call: Call
     file: str
 
+    def point_name(self, when: When) -> str:
+        """Return the name of the crash point before or after this call, such as "after sync wal/#.log"."""
+        return f"{when} {self.call} {self.file}"
+
 
 @dataclass(frozen=True, slots=True)
 class CrashPointSpec:
@@ -72,6 +79,8 @@ class CrashPointSpec:
     call: Call | None = None
     file: str = ""
     nth: int | None = None
+    tried: tuple[str, ...] | None = None
+    """For a sweep: the names of the points that must not be hit again."""
 
 
 @functools.lru_cache(maxsize=256)
@@ -98,8 +107,8 @@ class CrashPointChooser:
 
     def __init__(self, wanted: CrashPointSpec, rng: random.Random, known_sites: int) -> None:
         self._wanted, self._rng = wanted, rng
-        moments: tuple[When, ...] = "before", "after"
-        self._when = wanted.when or rng.choice(moments)
+        self._when = wanted.when or rng.choice(MOMENTS)
+        self._tried = frozenset(wanted.tried or ())
         ranks = known_sites + 1 if known_sites else DEFAULT_RANKS
         self._rank = rng.randint(1, ranks)
         while rng.random() < MORE_SITES_RATE:
@@ -131,17 +140,28 @@ class CrashPointChooser:
             self._half_time_s = left_s / 2
         self._matches += 1
         count_disk_call(self._counts, site)
+        if wanted.tried is not None:
+            return self._untried_point_at(site)
         if wanted.nth or (wanted.call and wanted.file):
             is_hit = self._matches == (wanted.nth or 1)
         else:
             is_hit = self._is_randomly_chosen_call(site, is_late=left_s < self._half_time_s)
-        return self._point_of_latest_call(site) if is_hit else None
+        return self._point_of_latest_call(site, self._when) if is_hit else None
 
-    def _point_of_latest_call(self, site: DiskCallPattern) -> CrashPointSpec:
+    def _untried_point_at(self, site: DiskCallPattern) -> CrashPointSpec | None:
+        # "before" comes first: a call that the program makes only once then comes again after the crash.
+        for when in MOMENTS:
+            point = self._point_of_latest_call(site, when)
+            name = DiskCallPattern(site.call, point.file).point_name(when)
+            if self._wanted.when in (None, when) and name not in self._tried:
+                return point
+        return None
+
+    def _point_of_latest_call(self, site: DiskCallPattern, when: When) -> CrashPointSpec:
         if site in self._calls_by_name and set(site.file).isdisjoint("*?["):
-            return CrashPointSpec(self._when, site.call, site.file, self._calls_by_name[site])
+            return CrashPointSpec(when, site.call, site.file, self._calls_by_name[site])
         # The site is beyond SITES_MAX, or its name would match other files as a glob.
-        return CrashPointSpec(self._when, site.call, "*", self._calls_by_kind[site.call])
+        return CrashPointSpec(when, site.call, "*", self._calls_by_kind[site.call])
 
     def _is_randomly_chosen_call(self, site: DiskCallPattern, *, is_late: bool) -> bool:
         counts = self._counts
@@ -150,7 +170,8 @@ class CrashPointChooser:
         if is_late and self._second_draw is None:
             repeated = [known for known, count in counts.items() if count > 1]
             chosen = self._rng.choice(repeated or list(counts))
-            # A commit can have two syncs of one file, and the moment between them matters.
-            ahead = self._rng.randint(1, 2) if counts[chosen] > 3 else 1
+            # A commit can have two syncs of one file, and more writes. The moments between them matter.
+            most = 4 if chosen.call == "write" else 2
+            ahead = self._rng.randint(1, most) if counts[chosen] > 3 else 1
             self._second_draw = chosen, counts[chosen] + ahead
         return self._second_draw == (site, counts[site])

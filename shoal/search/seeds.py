@@ -17,10 +17,11 @@ from shoal.judge.values import counted
 from shoal.judge.verdict import EXIT_CODES
 from shoal.report.seeds import VerdictTally
 from shoal.scenario.results.assertions import AssertionTally
+from shoal.scenario.results.coverage import Coverage
 from shoal.scenario.results.fault_effects import count_faults_on_working_system, describe_fault_timing
 from shoal.scenario.results.result import Result
 from shoal.search.failures import FailureSignature, signature
-from shoal.search.runs import RunT
+from shoal.search.runs import RunT, SeededRun
 
 GROUPS_MAX = 20
 """The number of distinct failures at which a search ends, since it keeps a whole run for each failure."""
@@ -66,6 +67,8 @@ class SeedSearch(Generic[RunT]):
         self.runs = VerdictTally[RunT]()
         self.groups: dict[FailureSignature, FailureGroup[RunT]] = {}
         self.assertions = AssertionTally()
+        self.coverage: Coverage | None = None
+        """What the runs have covered, except the undecided ones."""
         self.took_s = 0.0
         self._clock = clock
         self._undecided_seeds: list[int] = []
@@ -100,6 +103,8 @@ class SeedSearch(Generic[RunT]):
             on_working, faults = count_faults_on_working_system(run.faults)
             self._faults_on_working += on_working
             self._faults += faults
+            if run.coverage and run.verdict.word != "undecided":
+                self.coverage = (self.coverage or Coverage()) + run.coverage
 
     @property
     def run_count(self) -> int:
@@ -126,6 +131,8 @@ class SeedSearch(Generic[RunT]):
         yield f"{text} ({format_runs_per_hour(self.run_count, self.took_s)})."
         if self._faults:
             yield f"Over all seeds, {describe_fault_timing(self._faults_on_working, self._faults)}."
+        if self.coverage and (self.options.keeps_going or not self.groups):
+            yield from self.coverage.summary_lines()
         yield from self.assertions.summary_lines("no seed has reached")
         if self._undecided_seeds:
             yield f"Undecided seeds: {_format_seeds(self._undecided_seeds, self.runs.counts['undecided'])}."
@@ -138,7 +145,8 @@ class SeedSearch(Generic[RunT]):
                 )
                 yield f"  {again(group.first)}"
         elif self.groups:  # its report comes only after a replay, which the user may interrupt
-            yield f"Seed {self.runs.worst_run.seed} has failed."
+            yield describe_failed_seed(self.runs.worst_run)
+            yield f"  {again(self.runs.worst_run)}"
 
     def as_json(self, again: Callable[[RunT], str]) -> dict[str, Any]:
         """Return the search's summary as a dict, which the option --json prints under the key "search".
@@ -152,6 +160,7 @@ class SeedSearch(Generic[RunT]):
             "took_s": round(self.took_s, 3),
             "random_faults": self._faults,
             "met_working_system": self._faults_on_working,
+            "coverage": self.coverage.as_json() if self.coverage else None,
             "unreached": [assertion.message for assertion in self.assertions.unreached_assertions()],
             "failures": [
                 {
@@ -165,6 +174,12 @@ class SeedSearch(Generic[RunT]):
                 for key, group in self.groups.items()
             ],
         }
+
+
+def describe_failed_seed(run: SeededRun) -> str:
+    """Return the line that announces a failure before it is replayed."""
+    first_line, _, _ = run.verdict.findings[0].sentence.partition("\n")
+    return f"Seed {run.seed} has failed: {first_line}"
 
 
 def _format_seeds(first_seeds: list[int], count: int) -> str:

@@ -34,13 +34,15 @@ class LiveDataFolderFaultInjector:
     """The files that the container has written to its own layer, outside its data folders."""
     is_running: bool
 
-    async def arm_crash_point(self, point: CrashPoint, seed: str) -> _ArmedCrashPoint:
+    async def arm_crash_point(
+        self, point: CrashPoint, seed: str, tried: tuple[str, ...] = ()
+    ) -> _ArmedCrashPoint:
         """Arrange for the container's program to be stopped at the file operation that ``point`` describes.
 
         Raises Unsupported.
         """
         folders = {volume: path for path, volume in self.volumes.items()}
-        wanted = CrashPointSpec(point.when, point.call, point.file, point.nth)
+        wanted = CrashPointSpec(point.when, point.call, point.file, point.nth, tried if point.sweep else None)
         try:
             armed = _ArmedCrashPoint(
                 self.disks, self.disks.arm_crash_point(folders, wanted, seed, float(point.within))

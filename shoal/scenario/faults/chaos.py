@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import math
 import random
+from collections.abc import Iterable
 
 from msgspec.structs import replace
 
 from shoal.scenario.faults.drawing import FaultGenerator
 from shoal.scenario.faults.recipe import CommonRecipeFaultGenerator
+from shoal.scenario.faults.recipe_themes import NetworkFaultGenerator, recipe_for_seed
 from shoal.scenario.faults.varied_workloads import with_random_workload_options
 from shoal.scenario.schema import model
 from shoal.scenario.schema.model import Scenario
@@ -35,40 +37,61 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
         return with_one_target_per_step(scenario, seed)
     steps: list[model.AnyStep] = []
     until: dict[str, float] = {}
-    waits: list[model.AnyStep] = []
+    recipes: list[CommonRecipeFaultGenerator] = []
     choices = list(ScenarioWithChangedFaults.from_scenario(scenario).choices)
-    lasts = scenario.lasts
     for number, chaos in enumerate(scenario.chaos):
-        drawing = (CommonRecipeFaultGenerator if chaos.uses_common_recipe else FaultGenerator)(
-            chaos, scenario, random.Random(f"{seed}/chaos/{number}")
-        )
-        for step in drawing.generate_fault_steps():
-            if isinstance(step, model.WaitStep):
-                waits.append(replace(step, id=f"chaos-wait-{len(waits)}"))
-                continue
-            identity = f"chaos-{len(steps)}"
-            steps.append(replace(step, id=identity))
-            until[identity] = math.inf if chaos.uses_common_recipe else chaos.until_s(scenario.lasts)
-        if isinstance(drawing, CommonRecipeFaultGenerator):
-            choices.append(f"this seed has turned on: {', '.join(drawing.kinds)}")
+        rng = random.Random(f"{seed}/chaos/{number}")
+        if chaos.uses_common_recipe:
+            recipes.append(recipe := recipe_for_seed(chaos, scenario, seed, rng))
+            _append_with_ids(steps, until, recipe.generate_fault_steps(), math.inf)
+            theme = f"is about {recipe.theme}, and " if recipe.theme else ""
+            choices.append(f"this seed {theme}has turned on: {', '.join(recipe.kinds)}")
             choices += disk_fault_coverage_notes(chaos, scenario)
-            lasts = Seconds(max(lasts, drawing.end_s))
-    timeline = tuple(sorted([*scenario.timeline, *waits, *steps], key=lambda step: step.at))
+        else:
+            drawn = FaultGenerator(chaos, scenario, rng).generate_fault_steps()
+            _append_with_ids(steps, until, drawn, chaos.until_s(scenario.lasts))
+    timeline = tuple(sorted([*scenario.timeline, *steps], key=lambda step: step.at))
     variant = replace(
         ScenarioWithChangedFaults.from_scenario(scenario),
         chaos=(),
         timeline=timeline,
         drawn=frozenset(until),
         until=until,
+        targets=frozenset(name for chaos in scenario.chaos for name in chaos.nodes or chaos.containers),
     )
-    if any(chaos.uses_common_recipe for chaos in scenario.chaos):
-        variant = replace(
-            variant, lasts=Seconds(max(lasts, planned_duration_of(variant))), choices=tuple(choices)
-        )
-        if scenario.may_panic is None:  # its faults never pause, so they would explain every panic
+    if recipes:
+        lasts = Seconds(max(planned_duration_of(variant), *(recipe.end_s for recipe in recipes)))
+        variant = replace(variant, lasts=lasts, choices=tuple(choices))
+        # Its faults never pause, so they would explain every panic. But a panic is a fair answer to EIO.
+        has_disk_errors = any(isinstance(step, model.DiskStep) and step.injected_errno for step in steps)
+        if scenario.may_panic is None and not has_disk_errors:
             variant = replace(variant, may_panic=False)
-        variant = with_random_workload_options(variant, random.Random(f"{seed}/workloads"))
+        variant = with_random_workload_options(
+            variant,
+            random.Random(f"{seed}/workloads"),
+            adds_readers=any(isinstance(recipe, NetworkFaultGenerator) for recipe in recipes),
+        )
     return with_one_target_per_step(variant, seed)
+
+
+def _append_with_ids(
+    steps: list[model.AnyStep], until: dict[str, float], drawn: Iterable[model.AnyStep], until_s: float
+) -> None:
+    """Append the steps of one entry with unique ids, and enter its faults into ``until``.
+
+    A drawn `heal` ends the latest fault that has the id which it names.
+    """
+    unique: dict[str, str] = {}
+    for step in drawn:
+        if model.is_fault(step):
+            unique[step.id] = identity = f"chaos-{len(until)}"
+            until[identity] = until_s
+        else:
+            identity = f"chaos-{step.__struct_config__.tag}-{len(steps) - len(until)}"
+        if isinstance(step, model.HealStep):
+            steps.append(replace(step, id=identity, ids=tuple(unique[name] for name in step.ids)))
+        else:
+            steps.append(replace(step, id=identity))
 
 
 def _with_variable_values_for_seed(scenario: Scenario, seed: int) -> Scenario:

@@ -6,15 +6,17 @@ import asyncio
 import json
 from collections.abc import Awaitable, Callable
 from contextlib import closing
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 
 from msgspec.structs import replace
 
 from shoal.node.chaos.durations import span
 from shoal.node.errors import NodeError
+from shoal.node.model.crash_points import CrashPointSpec
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import Fault, FaultHistory
+from shoal.scenario.faults.tried_points import TriedCrashPoints
 from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.schema.model import KillStep
 from shoal.scenario.worlds.failure_facts import FailureFacts
@@ -34,9 +36,11 @@ class CrashInjector:
     tasks: TaskScope
     kill: Callable[[Fault, KillStep], Awaitable[None]]
     start_again: Callable[[Fault, KillStep], Awaitable[None]]
+    tried: TriedCrashPoints
 
     async def execute_step(self, number: int, step: KillStep, seed: str) -> None:
         """Kill a container, or arm its crash point. Raises StepFailed and Unsupported."""
+        was_down = self.tried.is_down(step.container)
         try:
             if (placed := self.docker.containers.get(step.container)) is None:
                 raise StepFailed(f'there is no container "{step.container}"', FailureFacts("no container"))
@@ -45,15 +49,19 @@ class CrashInjector:
             self.record.record_failed_injection(self.record.record_fault_start(number, step), str(error))
             facts = error.facts if isinstance(error, StepFailed) else FailureFacts.of_error(error)
             raise StepFailed(str(error), facts) from None
-        armed = await folders.arm_crash_point(step.point, seed) if step.point else None
+        armed = (
+            await folders.arm_crash_point(step.point, seed, tuple(self.tried.names)) if step.point else None
+        )
         fault = self.record.record_fault_start(number, step)
         fault.is_armed = armed is not None
         crash = (
-            self._kill_at_crash_point(fault, step, folders, armed)
+            self._kill_at_crash_point(fault, step, folders, armed, was_down=was_down)
             if armed
             else self._kill_now(fault, step, folders)
         )
         crashing = self.tasks.start(crash, f"crash of {step.container}")
+        if step.point and step.point.sweep:
+            self.tried.record_sweep_kill(crashing)
 
         async def undo() -> None:
             fault.is_armed = False
@@ -69,14 +77,41 @@ class CrashInjector:
             raise StepFailed("; ".join(fault.warnings), FailureFacts("not killed"))
 
     async def _kill_at_crash_point(
-        self, fault: Fault, step: KillStep, folders: DataFolderFaultInjector, armed: ArmedCrashPoint
+        self,
+        fault: Fault,
+        step: KillStep,
+        folders: DataFolderFaultInjector,
+        armed: ArmedCrashPoint,
+        *,
+        was_down: bool,
     ) -> None:
+        wanted = step.point
+        assert wanted is not None, "only a step with a point is armed"
+        until = fault.began + wanted.within
         with closing(armed):
-            if (reached := await _wait_for_crash_point(fault, step, armed, self.testbed)) is None:
-                self.record.close(fault, "refusal")
+            point = await _wait_for_crash_point(fault, until, armed, self.testbed)
+            is_healed, fault.is_armed = not fault.is_armed, False
+            kills = point is not None
+            if wanted.sweep and not is_healed:
+                kills = self.tried.record_sweep_result(step.container, was_down=was_down, is_hit=kills)
+            if not kills:
+                waited = span(round(min(self.testbed.now(), until) - fault.began, 1))
+                self.record.record_failed_injection(
+                    fault,
+                    f"{step.container} did not come to this point within {waited}: "
+                    "check `call` and `file`, add writes, or make `within` longer",
+                )
                 return
-            fault.step, fault.began = reached, self.testbed.now()
-            await self._kill_now(fault, reached, folders)
+            reached = None
+            if point is not None:
+                self.tried.record_hit(point)
+                reached = CrashPoint(
+                    when=point.when, call=point.call, file=point.file, nth=point.nth, within=wanted.within
+                )
+                fault.notes.append(_advice_to_repeat(reached, fault.began))
+            step = replace(step, point=reached)
+            fault.step, fault.began = step, self.testbed.now()
+            await self._kill_now(fault, step, folders)
 
     async def _kill_now(self, fault: Fault, step: KillStep, folders: DataFolderFaultInjector) -> None:
         try:
@@ -89,27 +124,17 @@ class CrashInjector:
 
 
 async def _wait_for_crash_point(
-    fault: Fault, step: KillStep, armed: ArmedCrashPoint, testbed: Testbed
-) -> KillStep | None:
-    """Wait until a container reaches the crash point of a `kill` step; return None if it does not.
-
-    Otherwise return a copy of the step that names the exact disk call, so that the crash can be repeated.
-    """
-    assert step.point is not None, "only a step with a point is armed"
-    until = fault.began + step.point.within
+    fault: Fault, until: float, armed: ArmedCrashPoint, testbed: Testbed
+) -> CrashPointSpec | None:
+    """Wait until a container reaches its crash point, and return the exact disk call; None if it does not."""
     while fault.is_armed and testbed.now() < until and armed.reached_crash_point() is None:
         await testbed.sleep_until(min(until, testbed.now() + POLL_S))
     armed.disarm()
-    fault.is_armed = False
-    if (point := armed.reached_crash_point()) is None:
-        waited = span(round(min(testbed.now(), until) - fault.began, 1))
-        fault.warnings.append(
-            f"{step.container} did not come to this point within {waited}: "
-            "check `call` and `file`, add writes, or make `within` longer"
-        )
-        return None
+    return armed.reached_crash_point()
+
+
+def _advice_to_repeat(point: CrashPoint, armed_at: float) -> str:
     keys = f"when: {point.when}, call: {point.call}, file: {json.dumps(point.file)}, nth: {point.nth}"
-    if step.point.within > CrashPoint().within:
-        keys += f", within: {span(step.point.within)}"
-    fault.notes.append(f"to repeat it, give a kill at {fault.began:.1f} s `point: {{{keys}}}`")
-    return replace(step, point=replace(step.point, **asdict(point)))
+    if point.within > CrashPoint().within:
+        keys += f", within: {span(point.within)}"
+    return f"to repeat it, give a kill at {armed_at:.1f} s `point: {{{keys}}}`"

@@ -9,12 +9,13 @@ from __future__ import annotations
 
 import math
 import random
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import Any
 
 from msgspec.structs import replace
 
 from shoal.node.chaos.faults import Direction
+from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import ChaosKind, ScenarioChaos
 from shoal.scenario.schema.fault_steps import FAULT_STEPS, ClockSkewStep, PartitionStep
@@ -22,6 +23,7 @@ from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.roles import is_role
 from shoal.scenario.schema.targets import number_of_targets_to_pick
 from shoal.scenario.schema.values import Seconds
+from shoal.scenario.validation.recipe_kinds import has_real_disks
 
 ALL_KINDS_RATE = 0.5
 """The probability that a run uses all kinds of faults, and not a random subset."""
@@ -29,11 +31,25 @@ DELAY_S_MAX = 0.5
 SKEW_S_MAX = 30.0
 RATE_MIN, RATE_MAX = 0.02, 0.5
 """Bounds for the fraction of packets that are lost, duplicated or reordered."""
+POINT_S = (1.0, 3.0)
+"""Bounds for how long a kill waits for its crash point."""
+POWER_AT_POINT_RATE = 0.7
+SHORTEST_S = 0.001
+
+
+def round_to_milliseconds(seconds: float) -> Seconds:
+    """Round a time, so that a file can repeat it."""
+    return Seconds(round(seconds, 3))
 
 
 def log_uniform(rng: random.Random, least: float, most: float) -> float:
     """Draw a positive number, so that each order of magnitude is as likely as another."""
     return math.exp(rng.uniform(math.log(least), math.log(most)))
+
+
+def latest_end_of(crash: model.KillStep) -> float:
+    """Return the time by which the target of a kill is started again, however late its crash point comes."""
+    return crash.at + crash.lasts + (crash.point.within if crash.point else 0.0)
 
 
 class FaultGenerator:
@@ -44,6 +60,7 @@ class FaultGenerator:
         self._picks = chaos.pick or ("one",)
         self._chaos = chaos
         self._rng = rng
+        self._disk: DiskModel = chaos.disk or ("ext4" if has_real_disks(scenario) else "strict")
         self._targets = chaos.nodes or chaos.containers
         self._busy_until = dict.fromkeys(self._targets, 0.0)
         """Target -> the time until which it is down or frozen."""
@@ -58,7 +75,7 @@ class FaultGenerator:
             kinds = rng.sample(kinds, rng.randint(1, len(kinds)))
         at = chaos.begins + rng.uniform(0.0, pace_s)
         while at < self._until_s:
-            lasts = min(rng.uniform(*chaos.lasts), self._until_s - at)
+            lasts = min(rng.uniform(*chaos.lasts_s), self._until_s - at)
             step = self._random_fault_step(
                 rng.choice(kinds), Seconds(round(at, 3)), Seconds(max(0.001, round(lasts, 3)))
             )
@@ -70,7 +87,7 @@ class FaultGenerator:
         match kind:
             case "partition" | "one-way":
                 return self._random_partition_step(at, lasts, one_way=kind == "one-way")
-            case "kill" | "restart" | "lose-files" | "pause":
+            case "kill" | "restart" | "lose-files" | "pause" | "power-failure" | "crash-point":
                 return self._random_lifecycle_step(kind, at, lasts)
             case "ring" | "bridge":
                 members = tuple(self._rng.sample(self._targets, len(self._targets)))
@@ -86,9 +103,11 @@ class FaultGenerator:
             case "clock-skew":
                 offset = Seconds(round(self._rng.uniform(-SKEW_S_MAX, SKEW_S_MAX), 1) or 0.1)  # 0 is no fault
                 return ClockSkewStep(at=at, lasts=lasts, on=on, containers=containers, offset=offset)
-            case "slow-disk" | "full-disk":
+            case "slow-disk" | "full-disk" | "failing-disk":
                 step = model.DiskStep(at=at, lasts=lasts, node="".join(on), container="".join(containers))
-                return replace(step, delay=late) if kind == "slow-disk" else replace(step, full=True)
+                if kind == "slow-disk":
+                    return replace(step, delay=late)
+                return replace(step, full=kind == "full-disk", failing=kind == "failing-disk")
         row = next(row for row in FAULT_STEPS if row.__struct_config__.tag == kind)
         values = {"rate": rate, "delay": late, "hold": late}
         own: dict[str, Any] = {name: value for name, value in values.items() if name in row.__struct_fields__}
@@ -135,6 +154,24 @@ class FaultGenerator:
             at=at, container=chaos.runs_in or name, command=command, undo=undo, lasts=lasts, optional=True
         )
 
+    def _random_crash_without_target(
+        self, kind: ChaosKind, allowed: Collection[ChaosKind], at: Seconds, lasts: Seconds
+    ) -> model.KillStep:
+        """Return a kill or a power failure. At a crash point, the power may fail if that is ``allowed``."""
+        point, cuts_power = None, kind == "power-failure"
+        if kind == "crash-point":
+            within_s = max(SHORTEST_S, min(self._rng.uniform(*POINT_S), self._until_s - at - lasts))
+            point = model.CrashPoint(within=round_to_milliseconds(within_s))
+            cuts_power = "power-failure" in allowed and self._rng.random() < POWER_AT_POINT_RATE
+        return model.KillStep(
+            at=at,
+            lasts=lasts,
+            optional=True,
+            point=point,
+            power=cuts_power and not self._chaos.nodes,
+            disk=self._disk if cuts_power else "strict",
+        )
+
     def _random_lifecycle_step(self, kind: ChaosKind, at: Seconds, lasts: Seconds) -> model.AnyStep | None:
         """Return a step that kills, restarts or pauses random running targets; None if too few run."""
         running = [name for name in self._targets if self._busy_until[name] < at]
@@ -151,8 +188,10 @@ class FaultGenerator:
         field = "node" if self._chaos.nodes else "container"
         targets: dict[str, Any] = {f"{field}s": names} if names[1:] else {field: names[0]}
         match kind:
-            case "kill":
-                return model.KillStep(at=at, lasts=lasts, optional=True, **targets)
+            case "kill" | "power-failure" | "crash-point":
+                crash = self._random_crash_without_target(kind, self._chaos.kinds, at, lasts)
+                self._busy_until |= dict.fromkeys(names, latest_end_of(crash))
+                return replace(crash, **targets)
             case "pause":
                 return model.PauseStep(at=at, lasts=lasts, optional=True, **targets)
         loses = kind == "lose-files"

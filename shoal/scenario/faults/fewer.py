@@ -40,7 +40,7 @@ def without_faults(scenario: model.Scenario, numbers: Collection[int]) -> model.
 
 
 def _is_generated_wait_step(step: model.AnyStep) -> bool:
-    return isinstance(step, model.WaitStep) and step.until == model.WRITE and step.optional
+    return isinstance(step, model.WaitStep) and step.until in (model.WRITE, model.FAILOVER) and step.optional
 
 
 def truncate_scenario(scenario: model.Scenario, end: float) -> model.Scenario:

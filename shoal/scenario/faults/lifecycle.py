@@ -17,6 +17,7 @@ from shoal.scenario.faults.counter import FaultEffectCounter
 from shoal.scenario.faults.crashes import CrashInjector
 from shoal.scenario.faults.new_address import block_reuse_of_old_addresses, dynamic_addresses
 from shoal.scenario.faults.record import ROUNDING_S, Fault, FaultHistory
+from shoal.scenario.faults.tried_points import TriedCrashPoints
 from shoal.scenario.schema import model
 from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import (
@@ -53,7 +54,10 @@ class LifecycleStepExecutor:
         self._placeholders = itertools.count(1)
         self._all_down = asyncio.Event()
         self._all_down.set()
-        self._crashes = CrashInjector(testbed, docker, record, tasks, self._kill_container, self._undo_fault)
+        self.tried_points = TriedCrashPoints(record)
+        self._crashes = CrashInjector(
+            testbed, docker, record, tasks, self._kill_container, self._undo_fault, self.tried_points
+        )
 
     @asynccontextmanager
     async def halt_nodes_together(self, nodes: Sequence[str]) -> AsyncIterator[None]:

@@ -5,6 +5,8 @@ fault or during the recovery from it.
 
 Each seed chooses its own kinds of fault, their rate, how many targets a fault hits, and how often faults
 overlap. An even mix of all kinds would hardly ever find a bug that needs three kills in a row.
+
+This file has the seeds that mix all kinds. recipe_themes.py has those about the network or crash points.
 """
 
 from __future__ import annotations
@@ -15,20 +17,29 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from shoal.scenario.faults.drawing import FaultGenerator, log_uniform
+from shoal.scenario.faults.drawing import (
+    SHORTEST_S,
+    FaultGenerator,
+    latest_end_of,
+    log_uniform,
+    round_to_milliseconds,
+)
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import Pick, RecipeKind, ScenarioChaos
 from shoal.scenario.schema.planned import can_observe_successful_requests, planned_end_of
 from shoal.scenario.schema.targets import number_of_targets_to_pick
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.validation.recipe_kinds import has_real_disks, targets_by_fault_kind
+from shoal.scenario.validation.recipe_kinds import targets_by_fault_kind
 
 SHARES: dict[RecipeKind, float] = {
     "kill": 0.6, "power-failure": 0.5, "crash-point": 0.6, "command": 0.7, "partition": 0.5, "pause": 0.3,
     "slow-disk": 0.3, "one-way": 0.25, "delay": 0.25, "bridge": 0.15, "loss": 0.15, "restart": 0.3,
+    "full-disk": 0.5, "failing-disk": 0.5,
 }  # fmt: skip
 """The share of the seeds that turn a kind on. It is also the kind's weight within a run."""
 CRASHES: tuple[RecipeKind, ...] = ("kill", "power-failure", "crash-point")
+NETWORK: tuple[RecipeKind, ...] = ("partition", "pause", "one-way", "bridge", "delay", "loss")
+"""The kinds that delay or lose messages."""
 SEVERE: tuple[RecipeKind, ...] = (*CRASHES, "partition", "pause")
 """Each seed enables at least one of these kinds, because TCP hides most other faults."""
 PICKS: tuple[tuple[Pick, ...], ...] = (
@@ -38,18 +49,22 @@ PICKS: tuple[tuple[Pick, ...], ...] = (
     ("majority", "all"),
 )
 WAIT_RATE = 0.9
+AT_ONCE_RATE = 0.35
+"""How often a fault follows the awaited write at once. That finds a reply that comes before its sync. But
+a correct store has just synced, and is at its safest."""
+AFTER_WRITE_S = 0.5
+"""The longest time between the awaited write and any other fault."""
+LONG_S = (0.3, 20.0)
+"""The default bounds for the duration of a pause or a network fault, which must outlast timeouts."""
 OVERLAP_RATES = (0.2, 0.5, 0.9)
 """The possible probabilities that a fault begins before the previous fault has ended."""
 SECOND_CRASH_RATES = (0.0, 0.25, 0.5)
 RECOVERY_S = (0.02, 2.0)
 """The range of the delay between the end of a fault and a crash that should hit the recovery."""
-POINT_S = (1.0, 3.0)
-"""Bounds for how long a kill waits for its crash point."""
 ARMING_S = 0.2
 """How long a container stays down before a restart during which a crash point is armed."""
-OCCASION_RATE, POWER_AT_POINT_RATE = 0.5, 0.7
+OCCASION_RATE = 0.5
 DISK_DELAY_S = (0.01, 0.5)
-SHORTEST_S = 0.001
 GAP_S = 0.01
 """The least time between two faults that take the same target away."""
 TAIL_S = 1.0
@@ -59,6 +74,11 @@ TAIL_S = 1.0
 class CommonRecipeFaultGenerator(FaultGenerator):
     """Generates the steps of the common recipe for one seed."""
 
+    shares = SHARES
+    severe = SEVERE
+    theme = ""
+    """What the seed is mainly about, for the summary."""
+
     def __init__(self, chaos: ScenarioChaos, scenario: model.Scenario, rng: random.Random) -> None:
         super().__init__(chaos, scenario, rng)
         self._scenario = scenario
@@ -67,21 +87,32 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         self._picks = chaos.pick or rng.choice(PICKS)
         self.kinds: list[RecipeKind] = []
         """The kinds that this seed turns on."""
-        needed = self._reach.keys() & SEVERE or set(self._reach)
+        needed = self._reach.keys() & self.severe or set(self._reach)
         while needed.isdisjoint(self.kinds):
-            self.kinds = [kind for kind in SHARES if kind in self._reach and rng.random() < SHARES[kind]]
-        self.end_s = self._until_s + TAIL_S
+            self.kinds = [kind for kind in SHARES if kind in self._reach and rng.random() < self.shares[kind]]
+
+    @property
+    def end_s(self) -> float:
+        """When the timeline ends."""
+        return self._until_s + TAIL_S
 
     def generate_fault_steps(self) -> Iterator[model.AnyStep]:
         """Yield random fault steps, most of them preceded by a step that waits for a successful write."""
+        yield from self._random_faults_from(self._chaos.begins)
+        yield from self._wait_for_write_step(self._until_s)
+
+    def _random_faults_from(self, begins: float) -> Iterator[model.AnyStep]:
         rng, chaos = self._rng, self._chaos
         overlap_rate, second_crash_rate = rng.choice(OVERLAP_RATES), rng.choice(SECOND_CRASH_RATES)
         crashes = [kind for kind in self.kinds if kind in CRASHES]
         slowest_s = rng.uniform(*chaos.every)
-        at = chaos.begins + min(rng.uniform(chaos.every[0], slowest_s), (self._until_s - chaos.begins) / 2)
+        at = begins + min(rng.uniform(chaos.every[0], slowest_s), (self._until_s - begins) / 2)
         is_first = True
         while at < self._until_s:
-            if fault := self._random_fault_of_kinds(self.kinds, at):
+            after_write_s = 0.0
+            if rng.random() > AT_ONCE_RATE:
+                after_write_s = rng.uniform(0.0, min(AFTER_WRITE_S, max(0.0, self._until_s - at) / 2))
+            if fault := self._random_fault_of_kinds(self.kinds, at + after_write_s):
                 if is_first or rng.random() < WAIT_RATE:
                     yield from self._wait_for_write_step(at)
                 is_first = False
@@ -97,7 +128,6 @@ class CommonRecipeFaultGenerator(FaultGenerator):
                 if rng.random() > overlap_rate:
                     at += model.fault_duration_of(fault)
             at += rng.uniform(chaos.every[0], slowest_s)
-        yield from self._wait_for_write_step(self._until_s)
 
     def _wait_for_write_step(self, at: float) -> Iterator[model.AnyStep]:
         """Yield a step that holds the timeline at time ``at`` until the user's system confirms a write.
@@ -107,13 +137,13 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         """
         written = self._scenario.timeline
         is_in_fault = any(
-            step.at <= _round_to_milliseconds(at) < planned_end_of(written, number)
+            step.at <= round_to_milliseconds(at) < planned_end_of(written, number)
             for number, step in enumerate(written)
         )
         if can_observe_successful_requests(self._scenario) and not is_in_fault:
             within = Seconds(self._scenario.settle_s)
             yield model.WaitStep(
-                at=_round_to_milliseconds(at), until=model.WRITE, within=within, optional=True
+                at=round_to_milliseconds(at), until=model.WRITE, within=within, optional=True
             )
 
     def _random_follow_up_crash(
@@ -130,18 +160,17 @@ class CommonRecipeFaultGenerator(FaultGenerator):
 
         Return None if the period for random faults is over, or if all possible targets are killed or paused.
         """
-        rng, at = self._rng, _round_to_milliseconds(at_s)
-        (kind,) = rng.choices(kinds, [SHARES[kind] for kind in kinds])
+        rng, at = self._rng, round_to_milliseconds(at_s)
+        (kind,) = rng.choices(kinds, [self.shares[kind] for kind in kinds])
         running = [name for name in self._reach[kind] if self._busy_until[name] < at]
-        least_s, most_s = (max(SHORTEST_S, bound) for bound in self._chaos.lasts)
-        # A crash does its harm at once. Other faults must outlast the system's timeouts.
-        lasts_s = log_uniform(rng, least_s, most_s) if kind in CRASHES else rng.uniform(least_s, most_s)
-        lasts = _round_to_milliseconds(min(lasts_s, self._until_s - at))
+        lasts_s = self._random_duration_s(kind)
+        lasts = round_to_milliseconds(min(lasts_s, self._until_s - at))
         if lasts < SHORTEST_S or not running:
             return None
         match kind:
             case "kill" | "power-failure" | "crash-point":
-                return self._random_crash_step(kind, running, at, lasts)
+                crash = self._random_crash_without_target(kind, self.kinds, at, lasts)
+                return replace(crash, **self._pick_and_reserve_fault_targets(running, latest_end_of(crash)))
             case "pause":
                 return model.PauseStep(
                     at=at,
@@ -150,32 +179,20 @@ class CommonRecipeFaultGenerator(FaultGenerator):
                     **self._pick_and_reserve_fault_targets(running, at + lasts),
                 )
             case "slow-disk":
-                delay = _round_to_milliseconds(log_uniform(rng, *DISK_DELAY_S))
+                delay = round_to_milliseconds(log_uniform(rng, *DISK_DELAY_S))
                 return model.DiskStep(at=at, lasts=lasts, container=rng.choice(running), delay=delay)
+            case "full-disk" | "failing-disk":
+                step = model.DiskStep(at=at, lasts=lasts, container=rng.choice(running))
+                return replace(step, full=kind == "full-disk", failing=kind == "failing-disk")
             case "command" if not self._chaos.undo:
                 return self._random_command_step(at, Seconds())  # its target stays free for a crash
         return self._random_fault_step(kind, at, lasts)
 
-    def _random_crash_step(
-        self, kind: RecipeKind, running: Sequence[str], at: Seconds, lasts: Seconds
-    ) -> model.KillStep:
-        """Return a step that kills targets or cuts their power, possibly at a crash point."""
-        point, cuts_power, until_s = None, kind == "power-failure", at + lasts
-        if kind == "crash-point":
-            within = _round_to_milliseconds(
-                max(SHORTEST_S, min(self._rng.uniform(*POINT_S), self._until_s - until_s))
-            )
-            point, until_s = model.CrashPoint(within=within), until_s + within
-            cuts_power = "power-failure" in self.kinds and self._rng.random() < POWER_AT_POINT_RATE
-        return model.KillStep(
-            at=at,
-            lasts=lasts,
-            optional=True,
-            point=point,
-            power=cuts_power and not self._chaos.nodes,
-            disk="ext4" if cuts_power and has_real_disks(self._scenario) else "strict",
-            **self._pick_and_reserve_fault_targets(running, until_s),
-        )
+    def _random_duration_s(self, kind: RecipeKind) -> float:
+        """Draw a duration on a logarithmic scale, because the system's timeouts are not known."""
+        is_noticed_by_others = kind in NETWORK and not self._reach.keys().isdisjoint({*NETWORK} - {"pause"})
+        bounds = LONG_S if is_noticed_by_others and self._chaos.lasts is None else self._chaos.lasts_s
+        return log_uniform(self._rng, *(max(SHORTEST_S, bound) for bound in bounds))
 
     def _with_crash_point_trigger(self, fault: model.AnyStep) -> Iterator[model.AnyStep]:
         """Yield a fault step, sometimes with an extra step that helps the program reach its crash point.
@@ -189,8 +206,8 @@ class CommonRecipeFaultGenerator(FaultGenerator):
             yield fault
             yield self._command_step_for(fault.containers[0], fault.at, Seconds())
         elif fault.point.within > ARMING_S and self._rng.random() < OCCASION_RATE:
-            yield replace(fault, point=None, lasts=_round_to_milliseconds(ARMING_S))
-            yield replace(fault, at=_round_to_milliseconds(fault.at + SHORTEST_S))
+            yield replace(fault, point=None, lasts=round_to_milliseconds(ARMING_S))
+            yield replace(fault, at=round_to_milliseconds(fault.at + SHORTEST_S))
         else:
             yield fault
 
@@ -205,7 +222,3 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         names = tuple(self._rng.sample(running, count))
         self._busy_until |= dict.fromkeys(names, until_s + GAP_S)
         return {"nodes" if self._chaos.nodes else "containers": names}
-
-
-def _round_to_milliseconds(seconds: float) -> Seconds:
-    return Seconds(round(seconds, 3))

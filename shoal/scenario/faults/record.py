@@ -16,7 +16,8 @@ from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import FaultCount
 from shoal.scenario.docker.commands import TrackedContainer
 from shoal.scenario.results.fault_effects import Ending
-from shoal.scenario.schema.model import AnyStep, LifecycleStep
+from shoal.scenario.schema.fault_steps import PartitionStep
+from shoal.scenario.schema.model import AnyStep, KillStep, LifecycleStep, PauseStep
 from shoal.scenario.worlds.testbed import PowerFailureDataLoss
 
 FAULTS_MAX = 100_000
@@ -106,6 +107,15 @@ class FaultHistory:
             isinstance(fault.step, LifecycleStep) and fault.step.node == node
             for fault in self.active_faults()
         )
+
+    def containers_taken_away(self, fault: Fault) -> set[str]:
+        """Return the containers that a fault kills or pauses, or that are on the first side of its cut."""
+        step, names = fault.step, tuple[str, ...]()
+        if isinstance(step, KillStep | PauseStep) and not fault.is_armed:
+            names = (step.target_name,)
+        elif isinstance(step, PartitionStep) and not step.shape:
+            names = step.groups[0] if step.groups else step.containers or step.on
+        return {name for name, placed in self._containers.items() if name in names or placed.node in names}
 
     def close(self, fault: Fault, why: Ending) -> None:
         """Mark a fault as ended for the reason ``why``, unless it is already marked.

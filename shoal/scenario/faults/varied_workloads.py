@@ -21,17 +21,31 @@ PAUSES_S = (0.0, 0.005, 0.02)
 
 
 def with_random_workload_options(
-    scenario: ScenarioWithChangedFaults, rng: random.Random
+    scenario: ScenarioWithChangedFaults, rng: random.Random, *, adds_readers: bool
 ) -> ScenarioWithChangedFaults:
     """Return the scenario with random options in its workloads, and a note on each choice for the summary."""
     traffic, choices = list(scenario.traffic), list(scenario.choices)
     for number, spec in enumerate(scenario.traffic):
         spare_clients = CLIENTS_MAX - sum(entry.client_count for entry in traffic)
-        if spec.model and (options := _random_workload_options(spec, spare_clients, rng)):
+        options: dict[str, Any] = {}
+        if adds_readers and _wants_readers(spec) and spare_clients >= len(spec.source_containers):
+            options["readers"] = 1
+            spare_clients -= len(spec.source_containers)
+        if spec.model:
+            options |= _random_workload_options(spec, spare_clients, rng)
+        if options:
             traffic[number] = replace(spec, **options)
             shown = (f"{key}: {span(value) if key == 'pause' else value}" for key, value in options.items())
             choices.append(f"{spec.name}: this seed has chosen {', '.join(shown)}")
     return replace(scenario, traffic=tuple(traffic), choices=tuple(choices))
+
+
+def _wants_readers(spec: ScenarioTraffic) -> bool:
+    """Return whether a workload leaves `readers` open, and has its reads judged during the run anyway."""
+    if not spec.model or spec.readers is not None:
+        return False
+    model = MODELS[spec.model]
+    return model.allows_readers and (model.reads if spec.reads is None else spec.reads) > 0
 
 
 def _random_workload_options(spec: ScenarioTraffic, spare_clients: int, rng: random.Random) -> dict[str, Any]:

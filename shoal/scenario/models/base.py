@@ -46,6 +46,8 @@ class WorkloadModel:
     """Whether the system must start empty. If not, clients read only after a confirmed write."""
     has_own_values: ClassVar[bool] = True
     """Whether each write has a unique value, which its command must take as `{value}`."""
+    allows_readers: ClassVar[bool] = False
+    """Whether some clients may do nothing but read."""
     read_takes: ClassVar[bool] = False
     """Whether a read removes what it returns."""
     write_replaces: ClassVar[bool] = False
@@ -85,6 +87,10 @@ class WorkloadModel:
         if (self.latest is not None or self.begins_empty) and self._rng.random() < self._reads:
             return Request(self.read)
         return self.write(None)
+
+    def choose_next_read(self) -> Request | None:
+        """Choose the next operation of a client that only reads; None if there is nothing to read yet."""
+        return Request(self.read)
 
     def kind_of(self, function: str, argument: Any) -> Kind:
         """Classify the operation named ``function`` as either "read" or "write"."""

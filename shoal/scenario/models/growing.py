@@ -12,6 +12,7 @@ class SetModel(WorkloadModel):
     """Clients add distinct values. A read returns all of them."""
 
     name, functions, reads = "set", {"add": "write", "read": "values"}, 0.0
+    allows_readers = True
     has_checkups = True
 
 
@@ -19,7 +20,7 @@ class CounterModel(WorkloadModel):
     """Clients add 1 to a counter. A read returns the sum, and an empty reply counts as 0."""
 
     name, functions = "counter", {"add": "write", "read": "value"}
-    has_own_values, prints_counts = False, True
+    has_own_values, prints_counts, allows_readers = False, True, True
 
     def record_outcome(self, operation: OperationResult, *, is_refused: bool) -> OperationResult:
         if operation.kind == "read" and operation.outcome == "ok":

@@ -13,7 +13,7 @@ class RegisterModel(WorkloadModel):
     """Clients write distinct values. A read returns the last one."""
 
     name, functions, begins_empty = "register", {"write": "write", "read": "value"}, False
-    keys, write_replaces = 0, True
+    keys, write_replaces, allows_readers = 0, True, True
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
@@ -24,6 +24,9 @@ class RegisterModel(WorkloadModel):
         if key in self._latest and self._rng.random() < self._reads:
             return Request(self.read, key=key)
         return Request("write", next(self.values), key)
+
+    def choose_next_read(self) -> Request | None:
+        return Request(self.read, key=self._rng.choice(list(self._latest))) if self._latest else None
 
     def record_outcome(self, operation: OperationResult, *, is_refused: bool) -> OperationResult:
         if operation.outcome == "ok" and operation.kind == "write":

@@ -15,11 +15,18 @@ from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.observers.leaders import describe_split_brain, roles_allowing_only_one_holder
+from shoal.scenario.observers.senders import BusiestSenderFinder
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.results.result import WatchAnswer
 from shoal.scenario.schema.background import ScenarioWatch
 from shoal.scenario.schema.model import WaitStep
-from shoal.scenario.schema.roles import AnyStep, RoleNotResolved, roles_of, with_resolved_roles
+from shoal.scenario.schema.roles import (
+    AnyStep,
+    RoleNotResolved,
+    busiest_candidates,
+    roles_of,
+    with_resolved_roles,
+)
 from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
 
@@ -56,6 +63,7 @@ class WatchRecorder:
         self._testbed = testbed
         self._docker = docker
         self._say = say
+        self._senders = BusiestSenderFinder(testbed, docker, is_away)
         self._unanswered: dict[str, str] = {}
         """For each watch and container without a result so far: the reason."""
         self._changes: Counter[str] = Counter()
@@ -182,9 +190,13 @@ class WatchRecorder:
         """
         holders = {}
         for role in roles_of(step):
-            name = await self.find_role_holder(role, within_s)
-            holders[role] = name, self._docker.containers[name].node
-            self._say(f"{role} is {name}, on {holders[role][1]}")
+            if candidates := busiest_candidates(role, self.specs):
+                name = await self._senders.find_busiest(candidates)
+            else:
+                name = await self.find_role_holder(role, within_s)
+            placed = self._docker.containers.get(name)
+            holders[role] = name, placed.node if placed else name
+            self._say(f"{role} is {name}, on {placed.node}" if placed else f"{role} is {name}")
         return with_resolved_roles(step, holders) if holders else step, {
             role: holder[0] for role, holder in holders.items()
         }

@@ -9,18 +9,19 @@ from __future__ import annotations
 import asyncio
 import bisect
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 from msgspec.structs import replace
 
 from shoal.judge import HistoryFull, Outcome, read_history
 from shoal.scenario.checks.rules import PRINTED_MAX, is_read
+from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.models.base import confirmed_writes
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.observers.watches import WatchRecorder
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.result import Result
-from shoal.scenario.schema.model import WRITE, Scenario, WaitStep
+from shoal.scenario.schema.model import FAILOVER, WRITE, Scenario, WaitStep
 from shoal.scenario.schema.planned import can_observe_successful_requests
 from shoal.scenario.validation.background import NO_WRITER
 from shoal.scenario.workload.traffic import BackgroundTrafficRunner
@@ -43,10 +44,11 @@ class WaitStepExecutor:
         testbed: Testbed,
         traffic: BackgroundTrafficRunner,
         watches: WatchRecorder,
+        faults: FaultHistory,
         scenario: Callable[[], Scenario],
     ) -> None:
         self._testbed, self._traffic, self._scenario = testbed, traffic, scenario
-        self._watches = watches
+        self._watches, self._faults = watches, faults
         self._stuck_since: float | None = None
 
     async def wait_for_condition(self, step: WaitStep) -> None:
@@ -54,7 +56,7 @@ class WaitStepExecutor:
 
         Raises StepFailed on a timeout, and Unsupported if nothing in the scenario writes.
         """
-        if step.until == WRITE:
+        if step.until in (WRITE, FAILOVER):
             await self._wait_for_new_write(step)
         else:
             await self._watches.wait_for_role(step)
@@ -63,37 +65,42 @@ class WaitStepExecutor:
         if not can_observe_successful_requests(self._scenario()):
             raise Unsupported(NO_WRITER)
         since = self._testbed.now()
+        faults = self._faults.active_faults() if step.until == FAILOVER else ()
+        away = {name for fault in faults for name in self._faults.containers_taken_away(fault)}
         try:
             if step.optional and self._stuck_since is not None:  # a dead system costs only one long wait
                 async with asyncio.timeout(POLL_S):
                     await self._wait_for_write_since(self._stuck_since)
-            self._stuck_since = since
+            self._stuck_since = since if step.until == WRITE else None  # a system need not fail over
             async with asyncio.timeout(step.within):
-                await self._wait_for_write_since(since)
+                await self._wait_for_write_since(since, away)
         except TimeoutError:
+            since = since if self._stuck_since is None else self._stuck_since
             raise StepFailed(
-                f"no write has been confirmed since {self._stuck_since:.1f} s", FailureFacts("no write")
+                f"no write has been confirmed since {since:.1f} s", FailureFacts("no write")
             ) from None
         self._stuck_since = None
 
-    async def _wait_for_write_since(self, since: float) -> None:
+    async def _wait_for_write_since(self, since: float, ignored: Collection[str] = ()) -> None:
         if self._traffic.workloads:
-            await self._traffic.writes.wait_for_success(since)
+            await self._traffic.writes.wait_for_success(since, ignored)
         elif any(rule.model for rule in self._scenario().judge):
             await self._testbed.sleep_until(since + POLL_S)
-            while not await self._output_shows_write_since(since):
+            while not await self._output_shows_write_since(since, ignored):
                 await self._testbed.sleep_until(self._testbed.now() + POLL_S)
         else:
-            await self._traffic.answers.wait_for_success(since)
+            await self._traffic.answers.wait_for_success(since, ignored)
 
-    async def _output_shows_write_since(self, since: float) -> bool:
+    async def _output_shows_write_since(self, since: float, ignored: Collection[str]) -> bool:
         output = await self._testbed.read_container_output()
         for rule in self._scenario().judge:
             if not rule.model:
                 continue
             lines = (line for line in output.lines if not rule.containers or line.who in rule.containers)
             try:
-                history = read_history((line.at, line.who, line.what) for line in lines)
+                history = read_history(
+                    (line.at, line.who, line.what) for line in lines if line.who not in ignored
+                )
             except (ValueError, HistoryFull) as error:
                 raise StepFailed(
                     f"the history cannot be read: {error}", FailureFacts("unreadable history")

@@ -44,6 +44,7 @@ from shoal.scenario.play.step_results import (
     report_failed_undo,
     report_step_result,
 )
+from shoal.scenario.results.causes import with_cause_from_evidence
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.outcomes import (
     RUN_IS_COMPLETE,
@@ -53,7 +54,7 @@ from shoal.scenario.results.outcomes import (
     CheckOutcome,
     Claim,
 )
-from shoal.scenario.results.output_excerpt import finding_with_recent_output, unusual_output_after_faults
+from shoal.scenario.results.output_excerpt import finding_with_recent_output
 from shoal.scenario.results.result import Result, StepResult
 from shoal.scenario.results.traffic_figures import traffic_results
 from shoal.scenario.schema import model
@@ -321,16 +322,16 @@ class Run:
         outcomes = [_with_context(outcome, self, self._automatic, output) for outcome in outcomes]
         result = result_from_observations(evidence, testbed.world, self.seed).with_outcomes(outcomes)
         traffic_names = [spec.name for spec in self.scenario.traffic]
-        return replace(
+        result = replace(
             result,
             workloads=tuple(checked.histories),
             answers=(*self.watches.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
             faults=effects,
             traffic=traffic_results(traffic_names, self.traffic.samples, effects),
-            new_output=unusual_output_after_faults(output.lines, effects, result.verdict.findings),
             story=tuple(log.story),
         )
+        return with_cause_from_evidence(result, output.lines)
 
     def _on_invariant_violated(self, broken: Finding) -> None:
         text = f"{broken.subject} is broken: {broken.sentence}"
@@ -399,7 +400,7 @@ def _new_invariant_runner(
 
 
 def _create_step_executor(run: Run) -> StepExecutor:
-    progress = WaitStepExecutor(run.testbed, run.traffic, run.watches, lambda: run.scenario)
+    progress = WaitStepExecutor(run.testbed, run.traffic, run.watches, run.faults, lambda: run.scenario)
     not_returned = partial(report_failed_undo, run.log)
     return StepExecutor(run.testbed, run.docker, progress, run.faults, run.tasks, not_returned)
 

@@ -20,6 +20,7 @@ from shoal.scenario.docker.set_up import StartProject
 from shoal.scenario.invariants.invariant import SETTLE_S
 from shoal.scenario.observers.recovery_meter import SwarmRecoveryTimer
 from shoal.scenario.play.background import is_background_step
+from shoal.scenario.play.coverage import measure_coverage
 from shoal.scenario.play.delays import ScheduleDelayTracker, describe_blocking_step, describe_late_faults
 from shoal.scenario.play.deployment import DeploymentResult, deploy
 from shoal.scenario.play.log import Emit, ignore_progress
@@ -66,6 +67,7 @@ class TimelinePlayer:
         self._on_interrupt: Callable[[Result], None] | None = None
         self._meter = SwarmRecoveryTimer(scenario, testbed, run.faults, run.recovery, run.tasks)
         self._until = scenario.until if isinstance(scenario, ScenarioWithChangedFaults) else {}
+        self._selection = ScenarioWithChangedFaults.from_scenario(scenario).selection
         self._delays = ScheduleDelayTracker()
         self._why_late: dict[int, str] = {}
         self._left_out: list[int] = []
@@ -103,7 +105,9 @@ class TimelinePlayer:
         finally:
             await run.tasks.close()
         result = self._add_notes_to_result(await run.check_and_build_result(is_cut=not is_whole))
-        return replace(result, recoveries=tuple(self._meter.recoveries))
+        return replace(
+            result, recoveries=tuple(self._meter.recoveries), coverage=await measure_coverage(run, result)
+        )
 
     def _add_notes_to_result(self, result: Result) -> Result:
         """Add notes to a result about steps that came late, were left out, or hit only some replicas."""
@@ -224,7 +228,11 @@ class TimelinePlayer:
         if self._chaos_time_left_s(written) <= 0:
             return written  # it will be left out, so it waits for nothing
         began = now()
-        self._shift_s += await self._wait_until_targets_are_up(written)
+        is_needed = await run.lifecycle.tried_points.wait_for_turn(written)
+        await self._wait_until_targets_are_up(written)
+        self._shift_s += now() - began
+        if not is_needed:
+            return None
         self._record_delay_cause(written, "a container or host was not yet back from an earlier fault")
         step: model.AnyStep | None = written
         if isinstance(written, model.WaitStep):
@@ -261,7 +269,9 @@ class TimelinePlayer:
             if reason and self._until.get(step.id) != math.inf:  # the common recipe promises no times
                 self._why_late[number] = reason
             left_s = round(self._chaos_time_left_s(step), 3)
-            if left_s <= 0:
+            if model.is_fault(step) and number not in self._selection:
+                self._meter.discard_skipped_fault_step(number)
+            elif left_s <= 0:
                 self._left_out.append(number)
                 self._meter.discard_skipped_fault_step(number)
             elif reason and left_s < model.fault_duration_of(step):
@@ -270,12 +280,12 @@ class TimelinePlayer:
                 kept[number] = step
         return kept
 
-    async def _wait_until_targets_are_up(self, step: model.AnyStep) -> float:
+    async def _wait_until_targets_are_up(self, step: model.AnyStep) -> None:
         """Wait until a step's targets run again after kills, pauses or restarts that should have ended.
 
-        This keeps a slow restart on a busy machine from failing the step. Return the seconds waited.
+        This keeps a slow restart on a busy machine from failing the step.
         """
-        run, began = self._run, self._testbed.now()
+        run = self._run
         used = getattr(step, "container", ""), getattr(step, "source", "")
         names = [name for name in run.docker.containers if name in used]
         nodes = [getattr(step, "node", ""), *(run.docker.containers[name].node for name in names)]
@@ -296,7 +306,6 @@ class TimelinePlayer:
         for name in [name for name in names if run.docker.containers[name].node in back]:
             while await is_restarting(run.docker, name) and not deadline.is_over():
                 await self._testbed.sleep_until(self._testbed.now() + timeouts.STEP_S)
-        return self._testbed.now() - began
 
     async def _execute_step(self, number: int, step: model.AnyStep) -> None:
         self._meter.on_step_finished(await self._run.execute_step(number, step))

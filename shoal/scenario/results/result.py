@@ -7,9 +7,10 @@ from typing import Any
 
 import msgspec
 
-from shoal.judge.verdict import Finding, Verdict
+from shoal.judge.verdict import Finding, Harm, Verdict
 from shoal.judge.verdict import Line as Line
 from shoal.scenario.results.assertions import Assertion
+from shoal.scenario.results.coverage import Coverage
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.guest_run import GuestRun
 from shoal.scenario.results.outcomes import CheckOutcome, merge_outcomes, verdict_of
@@ -155,6 +156,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The history of each container of a Compose project."""
     faults: tuple[FaultEffect, ...] = ()
     """What each fault has affected."""
+    coverage: Coverage | None = None
+    """What the random faults have covered; None without `chaos`."""
     notes: tuple[str, ...] = ()
     """Where the steps differed from what the file says, such as faults that came late."""
     engine_reason: str = ""
@@ -182,7 +185,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     printed: tuple[Line, ...] = ()
     """What containers printed during the time that ``messages`` covers."""
     new_output: tuple[Line, ...] = ()
-    """Lines that containers printed between the first fault and the first finding, and never before."""
+    """Lines that containers printed in the time of the first finding's harm, and never before."""
     moments: int = 0
     """How many times the invariants were checked."""
     run_log: tuple[Line, ...] = ()
@@ -267,6 +270,11 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
             "failures": [
                 {"kind": finding.kind, "name": finding.subject, "at": finding.at, "text": finding.sentence}
                 | {key: msgspec.to_builtins(getattr(finding, key)) for key in evidence}
+                | {"harm": _harm_as_json(finding.harm) if finding.harm else None}
                 for finding in self.failures
             ],
         }
+
+
+def _harm_as_json(harm: Harm) -> dict[str, Any]:
+    return {"since": harm.since, "until": harm.until, "seen_at": harm.seen_at, "steps": list(harm.steps)}

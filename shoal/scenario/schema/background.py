@@ -122,6 +122,9 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     operations, and Shoal judges the resulting history."""
     clients: int | None = None
     """The number of clients in each container. The default is 2, or 5 for list-append."""
+    readers: int | None = None
+    """The number of further clients in each container that only read. They go on while writes hang. The
+    default is 0."""
     client: tuple[str, ...] | ScenarioClient | None = None
     """A long-running client program, such as `psql`. Shoal then sends each operation to the program's stdin,
     instead of starting a new command."""
@@ -211,7 +214,11 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     @property
     def client_count(self) -> int:
         """The total number of workload clients in all containers, or 0 if this traffic is not a workload."""
-        return self.clients_per_container * len(self.source_containers) if self.model else 0
+        return (
+            (self.clients_per_container + (self.readers or 0)) * len(self.source_containers)
+            if self.model
+            else 0
+        )
 
     def command_of(self, function: str) -> ScenarioCommand:
         """Return the user's command for an operation such as "read"; an empty command if there is none."""

@@ -25,12 +25,17 @@ class CrashPoint(Struct, frozen=True, kw_only=True):
     If both `call` and `file` are set, the default is 1."""
     within: Seconds = seconds(10.0)
     """If the call does not come within this time, nothing is killed."""
+    sweep: bool = False
+    """If true, the kill comes at the first crash point that this run has not tried. Later `wait` steps and
+    kills of the sweep wait for it. If no such point comes in time, the container may be killed all the same,
+    so that the next kill meets its recovery. The common recipe uses this option."""
 
     def describe(self) -> str:
         """Describe the moment, as in "just after sync 2 of /data/log"."""
         moment = f"just {self.when}" if self.when else "at"
         call = {None: "disk call", "create": "creation", "remove": "removal"}.get(self.call, self.call)
-        counted = f"{call} {self.nth}" if self.nth else f"a {call}"
+        article = "an untried" if self.sweep else "a"
+        counted = f"{call} {self.nth}" if self.nth else f"{article} {call}"
         file = self.file if self.file.isprintable() else ascii(self.file)
         return f"{moment} {counted} of {file}" if file else f"{moment} {counted}"
 

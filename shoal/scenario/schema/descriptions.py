@@ -55,6 +55,8 @@ def describe_step(step: Step) -> str:
             return f"the disk of {step.node or step.container} is {what} for {span(step.lasts)}"
         case model.WaitStep(until=model.WRITE):
             return f"wait up to {span(step.within)} for a new write"
+        case model.WaitStep(until=model.FAILOVER):
+            return f"wait up to {span(step.within)} for a write on the other side"
         case model.WaitStep():
             where = f" in {', '.join(step.containers)}" if step.containers else ""
             count = "" if step.count is None else f" (exactly {step.count})"

@@ -39,7 +39,7 @@ STEPS_MAX = 10_000
 DURATION_S_MAX = 86_400.0
 Allowance: TypeAlias = bool | tuple[str, ...]
 """True for all containers, false for none, or the names of containers and services."""
-WRITE = "write"
+WRITE, FAILOVER = "write", "failover"
 ALLOWANCES = ("may_crash", "may_exit", "may_panic", "may_stay_down")
 
 
@@ -279,7 +279,7 @@ class WaitStep(Step, tag="wait", frozen=True, kw_only=True):
 
     until: str
     """What to wait for. `WATCH=ANSWER` waits until the named watch gives that answer, and `write` waits until
-    your system confirms a new write."""
+    your system confirms a new write. `failover` ignores the writes of clients that are cut off or paused."""
     containers: tuple[str, ...] = ()
     """The containers whose answers count. By default, all containers of the watch are asked."""
     count: int | None = None

@@ -15,6 +15,8 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.background import ScenarioWatch
 from shoal.scenario.schema.step import Step
 
+BUSIEST = "busiest"
+"""`busiest=a,b,c` needs no watch: it is the one of these that sends the most packets."""
 CONTAINER_FIELDS = ("container", "containers", "to", "source")
 NODE_FIELDS = ("node", "nodes", "on", "peers", "groups")
 AnyStep = TypeVar("AnyStep", bound=Step)
@@ -28,6 +30,12 @@ def is_role(name: str) -> bool:
     """Return whether a name is a role such as `role=master`, rather than a container, a node or a URL."""
     watch, is_split, _ = name.partition("=")
     return bool(is_split) and "/" not in watch and "?" not in watch
+
+
+def busiest_candidates(role: str, watches: Collection[str]) -> list[str]:
+    """Return the names in a role such as `busiest=a,b,c`; none for the role of a watch."""
+    watch, _, value = role.partition("=")
+    return value.split(",") if watch == BUSIEST and watch not in watches else []
 
 
 def _flatten_names(value: object) -> Iterator[str]:
@@ -88,8 +96,9 @@ def step_role_problems(step: Step, watches: Mapping[str, ScenarioWatch]) -> Iter
         yield "what is down has no role: give the kill a time in for, or write the name"
     if not isinstance(step, model.WaitStep):
         for role in roles:
-            yield from role_problems(role, watches)
-    elif step.until == model.WRITE:
+            if not busiest_candidates(role, watches):
+                yield from role_problems(role, watches)
+    elif step.until in (model.WRITE, model.FAILOVER):
         if step.containers or step.count is not None:
             yield "the write of any client counts: leave out containers and count"
     elif reasons := list(role_problems(step.until, watches)):

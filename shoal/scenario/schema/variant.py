@@ -3,11 +3,33 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable
 
-from msgspec import field
-from msgspec.structs import asdict
+from msgspec import Struct, field
+from msgspec.structs import asdict, replace
 
 from shoal.scenario.schema.model import Scenario
+
+SELECTION_BYTES = 1024
+
+
+class FaultSelection(Struct, frozen=True):
+    """Which faults of a timeline happen, as one bit for each step. Steps beyond the last bit always do.
+
+    All selections have one size, and leave the timeline as it is. So runs with different selections do the
+    same work until the first fault in which they differ, which keeps them identical in the guest kernel.
+    """
+
+    bits: bytes = b"\xff" * SELECTION_BYTES
+
+    @classmethod
+    def of(cls, steps: Iterable[int]) -> FaultSelection:
+        """Select the faults at these positions of the timeline."""
+        mask = sum(1 << step for step in set(steps) if step < 8 * SELECTION_BYTES)
+        return cls(mask.to_bytes(SELECTION_BYTES, "little"))
+
+    def __contains__(self, step: int) -> bool:
+        return step >= 8 * SELECTION_BYTES or bool(self.bits[step // 8] >> step % 8 & 1)
 
 
 class ScenarioWithChangedFaults(Scenario, frozen=True, kw_only=True):
@@ -20,11 +42,14 @@ class ScenarioWithChangedFaults(Scenario, frozen=True, kw_only=True):
     """The ids of the steps that `chaos` has added; None if the file has no `chaos`."""
     until: dict[str, float] = field(default_factory=dict)
     """The `until` of each random step, by the step's id. It is infinite for the common recipe."""
+    targets: frozenset[str] = frozenset()
+    """The nodes and containers that `chaos` names."""
     choices: tuple[str, ...] = ()
     """Sentences on what else the seed has chosen, for the summary."""
     is_fork: bool = False
     cut_short: tuple[str, ...] = ()
     """The ids of the faults that a fork heals early."""
+    selection: FaultSelection = FaultSelection()
 
     @property
     def uses_common_recipe(self) -> bool:
@@ -35,3 +60,8 @@ class ScenarioWithChangedFaults(Scenario, frozen=True, kw_only=True):
     def from_scenario(cls, scenario: Scenario) -> ScenarioWithChangedFaults:
         """Return a copy of a scenario as an instance of this subclass, which can record generated faults."""
         return cls(**asdict(scenario))
+
+
+def with_selected_faults(scenario: Scenario, selection: FaultSelection) -> Scenario:
+    """Return the scenario, of whose faults only the selected ones will happen."""
+    return replace(ScenarioWithChangedFaults.from_scenario(scenario), selection=selection)

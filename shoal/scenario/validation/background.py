@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from shoal.scenario.schema.model import ALLOWANCES, WRITE, Scenario, WaitStep
+from shoal.scenario.schema.model import ALLOWANCES, FAILOVER, WRITE, Scenario, WaitStep
 from shoal.scenario.schema.planned import can_observe_successful_requests
 from shoal.scenario.schema.roles import is_role, role_problems, step_role_problems, watch_problems
 from shoal.scenario.validation.limits import Problem
@@ -44,7 +44,7 @@ def traffic_and_watch_problems(scenario: Scenario) -> Iterator[Problem]:
         yield from ((("timeline", number), reason) for reason in step_role_problems(step, scenario.watch))
         if (
             isinstance(step, WaitStep)
-            and step.until == WRITE
+            and step.until in (WRITE, FAILOVER)
             and not can_observe_successful_requests(scenario)
         ):
             yield ("timeline", number, "until"), NO_WRITER

@@ -51,8 +51,10 @@ def data_folder_problems(scenario: model.Scenario) -> Iterator[tuple[Key, str]]:
 def disk_fault_targets(scenario: model.Scenario) -> Iterator[tuple[Key, tuple[str, ...], tuple[str, ...]]]:
     """Yield (key path, target nodes, target containers) for each disk fault in a scenario."""
     for number, chaos in enumerate(scenario.chaos):
-        if {"slow-disk", "full-disk"} & {*chaos.kinds}:
+        if {"slow-disk", "full-disk", "failing-disk"} & {*chaos.kinds}:
             yield ("chaos", number, "do"), chaos.nodes, chaos.containers
+        elif {"power-failure", "crash-point"} & {*chaos.kinds}:
+            yield ("chaos", number, "do"), (), chaos.containers
     for number, step in enumerate(scenario.timeline):
         if isinstance(step, model.DiskStep):
             nodes, containers = ((name,) if name else () for name in (step.node, step.container))

@@ -59,6 +59,8 @@ def _kill_problems(step: model.KillStep, key: Key) -> Iterator[Problem]:
         yield (*key, "point", "file"), "write an absolute path in a data folder, as in /data/wal/*"
     if point.nth is not None and point.nth < 1:
         yield (*key, "point", "nth"), "calls are counted from 1"
+    if point.sweep and point.nth:
+        yield (*key, "point", "nth"), "a sweep chooses the call itself: write either sweep or nth"
     if not 0 < point.within <= model.DURATION_S_MAX:
         yield (*key, "point", "within"), "this time is more than 0s, and at most 24h"
 
@@ -76,6 +78,21 @@ def _exec_problems(step: model.ExecStep, key: Key) -> Iterator[Problem]:
         yield (*key, "may_fail"), "the result would not be checked: leave out may_fail, or what it expects"
 
 
+def _chaos_disk_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Key) -> Iterator[Problem]:
+    kinds: set[str] = {*(targets_by_fault_kind(chaos, scenario) if chaos.uses_common_recipe else chaos.kinds)}
+    if chaos.also and not chaos.uses_common_recipe:
+        yield (*key, "with"), "it adds kinds to the common recipe: write either do or with"
+    elif not kinds.issuperset(chaos.also):
+        yield (*key, "with"), "these kinds need containers that have `data`, and must not be in without"
+    if chaos.disk and "power-failure" not in kinds:
+        yield (
+            (*key, "disk"),
+            "this entry draws no power failure: allow that kind, and name real containers that have `data`",
+        )
+    if chaos.nodes and "crash-point" in kinds:
+        yield (*key, "do"), "only a container has crash points: write containers for crash-point"
+
+
 def chaos_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Key) -> Iterator[Problem]:
     """Yield (path, message) for each error of an entry of `chaos`."""
     targets, kinds = (*chaos.nodes, *chaos.containers), {*chaos.kinds}
@@ -87,6 +104,7 @@ def chaos_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Key) -> 
         yield (*key, "without"), "it takes kinds out of the common recipe: write either do or without"
     if chaos.uses_common_recipe and not targets_by_fault_kind(chaos, scenario):
         yield (*key, "without"), "no kind of fault is left for these targets: leave out fewer"
+    yield from _chaos_disk_problems(chaos, scenario, key)
     if not kinds:
         yield (*key, "do"), "it does nothing: write kinds of faults, such as [partition, kill]"
     if {"partition", "one-way"} & kinds and len({*targets}) == 1 and not is_role(targets[0]):
@@ -98,7 +116,7 @@ def chaos_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Key) -> 
             yield (*key, "do"), f"a {shape} needs at least {least} members, each named once, and no role"
     if "ring" in kinds and chaos.containers:
         yield (*key, "do"), "a ring is one of nodes: give each container a node, and write those in nodes"
-    takes_several = kinds & {"kill", "pause", "restart", "lose-files", "auto"}
+    takes_several = kinds & {"kill", "pause", "restart", "lose-files", "auto", "power-failure", "crash-point"}
     if chaos.pick == () or (chaos.pick not in (None, ("one",)) and not takes_several):
         yield (*key, "pick"), "it says how many targets a kill, pause or restart hits, as in [one, majority]"
     is_half_given = ("command" in kinds) != bool(chaos.command) and not chaos.uses_common_recipe
@@ -106,7 +124,7 @@ def chaos_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Key) -> 
         yield key, "your own fault needs both: the kind command in do, and the key command"
     if chaos.command and chaos.nodes and not chaos.runs_in:
         yield (*key, "command"), "it runs in a container: write containers, or add runs_in"
-    for name, (least_s, most_s), lowest in (("every", chaos.every, 0.01), ("for", chaos.lasts, 0.0)):
+    for name, (least_s, most_s), lowest in (("every", chaos.every, 0.01), ("for", chaos.lasts_s, 0.0)):
         if not lowest <= least_s <= most_s:
             yield (*key, name), f"write the shortest and the longest time, from {lowest:g}s: [1s, 5s]"
     if not 0 <= chaos.begins < chaos.until_s(scenario.lasts) <= model.DURATION_S_MAX:

@@ -106,6 +106,10 @@ def needs(scenario: Scenario) -> Iterator[EngineRequirement]:
             yield EngineRequirement(
                 EngineFeature.STORE_MEMBERS, key, "the simulated store has no members that can be lost"
             )
+    for number, chaos in enumerate(scenario.chaos):
+        if chaos.disk == "ext4" or (chaos.containers and {"power-failure", "crash-point"} & {*chaos.kinds}):
+            reason = f"{EngineFeature.CRASHES.value} needs a real program's data folder"
+            yield EngineRequirement(EngineFeature.CRASHES, ("chaos", number), reason)
     for key, nodes, containers in disk_fault_targets(scenario):
         if names := targets_without_data_folders(scenario, nodes, containers):
             yield EngineRequirement(

@@ -16,7 +16,7 @@ from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_end_of
 from shoal.scenario.schema.programs import container_specs_for_targets, is_python, node_names
-from shoal.scenario.schema.roles import is_role, roles_of
+from shoal.scenario.schema.roles import busiest_candidates, is_role, roles_of
 from shoal.scenario.schema.rules import rule_problems
 from shoal.scenario.schema.services import ScenarioService
 from shoal.scenario.schema.step import FaultStep, with_default_id
@@ -195,8 +195,11 @@ class _UndefinedNameChecker:
         except NodeError as error:
             yield key, str(error)
 
-    @staticmethod
-    def _check_name(key: Key, name: str, known: Collection[str], what: str) -> Iterator[Problem]:
+    def _check_name(self, key: Key, name: str, known: Collection[str], what: str) -> Iterator[Problem]:
+        if is_role(name):
+            for candidate in busiest_candidates(name, self._scenario.watch):
+                if candidate not in known:
+                    yield key, f'there is no {what} "{candidate}" in this scenario'
         may_be_role = key[0] in ("timeline", "chaos") and what in ("container", "node")
         if name not in known and not (may_be_role and is_role(name) and key[2:] != ("container", "on")):
             yield key, f'there is no {what} "{name}" in this scenario'

@@ -13,7 +13,7 @@ def targets_by_fault_kind(chaos: ScenarioChaos, scenario: Scenario) -> dict[Reci
     """Return the kinds of fault that a `chaos` entry may draw, each with the targets that it can hit."""
     targets = tuple(dict.fromkeys(chaos.nodes or chaos.containers))
     with_data = tuple(
-        name for name in targets if chaos.containers and _container_has_data_folder(scenario, name)
+        name for name in targets if chaos.containers and container_has_data_folder(scenario, name)
     )
     has_roles = any(map(is_role, targets))
     has_peers = len(targets) > 1 or has_roles
@@ -21,6 +21,8 @@ def targets_by_fault_kind(chaos: ScenarioChaos, scenario: Scenario) -> dict[Reci
         source not in targets for traffic in scenario.traffic for source in traffic.source_containers
     )
     kinds: dict[RecipeKind, tuple[str, ...]] = {"pause": targets, "restart": targets, "slow-disk": with_data}
+    for kind in chaos.also:
+        kinds[kind] = with_data
     if chaos.nodes:
         kinds["power-failure"] = targets
     else:
@@ -60,8 +62,9 @@ def has_real_disks(scenario: Scenario) -> bool:
     return has_data_folders(scenario) and bool(unmet_engine_requirements(scenario, "simulator"))
 
 
-def _container_has_data_folder(scenario: Scenario, container: str) -> bool:
+def container_has_data_folder(scenario: Scenario, container: str) -> bool:
+    """Return whether a scenario names a data folder for a container, or for its Compose service."""
     if container in scenario.containers:
         return bool(scenario.containers[container].data)
     service, _, replica = container.rpartition("-")
-    return container in scenario.data or (replica.isdigit() and service in scenario.data)
+    return container in scenario.data or ((replica.isdigit() or replica == "*") and service in scenario.data)

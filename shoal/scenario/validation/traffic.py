@@ -16,6 +16,7 @@ from shoal.scenario.schema.background import ScenarioTraffic
 KEYS_MAX = 1000
 WORKLOAD_KEYS = (
     "clients",
+    "readers",
     "reads",
     "may_differ",
     "client",
@@ -105,6 +106,10 @@ def _workload_option_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str
         yield ("keys",), f"a {spec.model} has no keys: leave this out"
     elif spec.keys is not None and not 1 <= spec.keys <= KEYS_MAX:
         yield ("keys",), f"a workload has 1 to {KEYS_MAX} keys"
+    if spec.readers and not model.allows_readers:
+        yield ("readers",), f"a {spec.model} has no clients that only read: leave this out"
+    elif spec.readers and min(spec.readers, spec.clients_per_container) < 1:
+        yield ("readers",), "write 0 or more readers, beside at least one client that writes"
     if spec.isolation and not model.judges_isolation:
         yield ("isolation",), f"a {spec.model} has no transactions: write model: list-append"
     if spec.appends is not None and not (model.judges_isolation and spec.appends > 0):

@@ -89,12 +89,12 @@ class WorkloadRunner:
             self._recording.name = f"{self.spec.name} ({twins + 1})"
 
     async def run_clients(
-        self, all_clients: Callable[[], int], confirmed: Callable[[float], None] = lambda _: None
+        self, all_clients: Callable[[], int], confirmed: Callable[[float, str], None] = lambda *_: None
     ) -> None:
         """Run the workload's clients until ``stop_and_do_final_reads`` is called.
 
         The callback ``all_clients`` returns the number of clients in all workloads of the run. The callback
-        ``confirmed`` is called after each successful write, with the time at which the write began.
+        ``confirmed`` is called after each successful write, with its start time and its client's container.
         """
         try:
             try:
@@ -102,7 +102,7 @@ class WorkloadRunner:
                     await self._check_initially_empty()
                 containers = [
                     name
-                    for _ in range(self.spec.clients_per_container)
+                    for _ in range(self.spec.clients_per_container + (self.spec.readers or 0))
                     for name in self.spec.source_containers
                 ]
                 await asyncio.gather(
@@ -179,14 +179,15 @@ class WorkloadRunner:
             )
 
     async def _run_client(
-        self, number: int, container: str, all_clients: Callable[[], int], confirmed: Callable[[float], None]
+        self,
+        number: int,
+        container: str,
+        all_clients: Callable[[], int],
+        confirmed: Callable[[float, str], None],
     ) -> None:
         spec = self.spec
-        name = (
-            f"{container}/{number // len(spec.source_containers) + 1}"
-            if spec.clients_per_container > 1
-            else container
-        )
+        place = number // len(spec.source_containers) + 1
+        name = f"{container}/{place}" if spec.clients_per_container > 1 or spec.readers else container
         client, every_s = self._get_or_create_client(name, container), spec.every_s
         at = self._testbed.now() + every_s * number / spec.client_count
         while await self._wait_until_next_operation(at):
@@ -196,6 +197,9 @@ class WorkloadRunner:
             ) and hanging >= OPEN_MAX // all_clients():
                 self._recording.notes[PAUSED] = None
                 at = max(at, self._testbed.now() + ROUND_S / 10)
+            elif place > spec.clients_per_container:
+                if read := self._model.choose_next_read():
+                    await self._operations.send_and_record(client, read)
             else:
                 operation = await self._operations.send_and_record(
                     client, self._model.choose_next_operation(name)
@@ -205,7 +209,7 @@ class WorkloadRunner:
                     if await self._checkups.read_if_due(client):
                         at = self._testbed.now()
                     elif not self._checkups.in_flight:
-                        confirmed(operation.began)
+                        confirmed(operation.began, container)
 
     async def _check_initially_empty(self) -> None:
         """Read the system before the first write, and stop the workload if it holds data of an earlier run.

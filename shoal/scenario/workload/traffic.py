@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
 from shoal.node.tasks import TaskScope
@@ -57,17 +57,18 @@ class LatestSuccessTracker:
     """Tracks when the latest successful request began, and lets tasks wait for a newer success."""
 
     def __init__(self) -> None:
-        self.began = -math.inf
+        self._began: dict[str, float] = {}
+        """By the container that has sent the request."""
         self._added = asyncio.Event()
 
-    def record_success(self, began: float) -> None:
+    def record_success(self, began: float, container: str) -> None:
         """Record that a request which started at time ``began`` has succeeded, and wake the waiting tasks."""
-        self.began = max(self.began, began)
+        self._began[container] = max(self._began.get(container, -math.inf), began)
         self._added.set()
 
-    async def wait_for_success(self, since: float) -> None:
-        """Wait for the success of a request that began at this time or later."""
-        while self.began < since:
+    async def wait_for_success(self, since: float, ignored: Collection[str] = ()) -> None:
+        """Wait for the success of a request that began at ``since`` or later, and not in ``ignored``."""
+        while not any(began >= since and name not in ignored for name, began in self._began.items()):
             self._added.clear()
             await self._added.wait()
 
@@ -201,7 +202,7 @@ class BackgroundTrafficRunner:
         if sample.status:
             self._with_status.add(number)
         if sample.ok:
-            self.answers.record_success(sample.at)
+            self.answers.record_success(sample.at, spec.source_containers[0])
         else:
             self._lost[number] = lost = self._lost.get(number, 0) + 1
             if isinstance(spec.may_lose, int) and lost == spec.may_lose + 1:

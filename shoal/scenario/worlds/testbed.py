@@ -110,8 +110,13 @@ class ArmedCrashPoint(Protocol):
 class DataFolderFaultInjector(Protocol):
     """The interface for injecting crash points and power failures into one container's data folders."""
 
-    async def arm_crash_point(self, point: CrashPoint, seed: str) -> ArmedCrashPoint:
-        """Arm a crash point, at which the container's program will be stopped. Raises Unsupported."""
+    async def arm_crash_point(
+        self, point: CrashPoint, seed: str, tried: tuple[str, ...] = ()
+    ) -> ArmedCrashPoint:
+        """Arm a crash point, at which the container's program will be stopped. Raises Unsupported.
+
+        A sweep leaves out the points whose names are in ``tried``.
+        """
 
     def seen_disk_calls(self) -> Mapping[DiskCallPattern, int]:
         """Return how often the folders have seen each kind of call since they exist. Raises Unsupported.

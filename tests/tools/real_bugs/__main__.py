@@ -113,7 +113,7 @@ def rows(
 @click.argument("chosen", metavar="all|BUG,...")
 @click.option("--budget", "budget_s", type=SPAN, default="15m", help="CPU time for each build.")
 @click.option("--builds", type=click.Choice(("buggy", "fixed", "both")), default="both")
-@click.option("--seed", default=1, help="The first seed.")
+@click.option("--seed", default=0, help="The first seed.")
 @click.option("--old", "is_old", is_flag=True, help="Measure the release 2dfa2889, with its nearest recipe.")
 @click.option("--keep", "kept", type=Path, default="bench-results/bugs", help="The folder for the evidence.")
 @click.option("--json", "as_json", is_flag=True, help="Print a line of JSON for each result.")
@@ -123,7 +123,7 @@ def main(chosen: str, **given: object) -> None:
     if unknown := [name for name in names if name not in BUGS]:
         raise click.UsageError(f'there is no bug "{unknown[0]}": choose all, or from {", ".join(BUGS)}')
     if not (planned := searches(names, options.builds)):
-        raise click.UsageError(f"{chosen} has no fixed build")
+        raise click.UsageError(f"{chosen} has no {options.builds} build")
     programs, is_as_expected = Path(sys.executable).parent, True
     if options.is_old:
         versions.prepare(versions.RELEASE)

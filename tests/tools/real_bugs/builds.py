@@ -60,7 +60,8 @@ class Build:
     def _unpack(self, root: Path, scratch: Path) -> None:
         name = self.packages[0]
         if self.source == "PyPI":
-            _run(sys.executable, "-m", "pip", "install", "--target", root, f"{name}=={self.version}")
+            wanted = f"{name}=={self.version}", *self.packages[1:]
+            _run(sys.executable, "-m", "pip", "install", "--no-deps", "--target", root, *wanted)
         elif self.source == "conda-forge":
             channel = "--override-channels", "--channel", "conda-forge"
             _run("micromamba", "create", "--yes", "--prefix", root, *channel, f"{name}={self.version}")

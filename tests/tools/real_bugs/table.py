@@ -17,7 +17,8 @@ class Bug:
 
     report: str
     scenario: str
-    buggy: Build
+    buggy: Build | None
+    """None for a control, in which any failure is a false alarm."""
     fixed: Build | None
     cause: tuple[str, ...]
     """Regular expressions that must all match the evidence of a run (player.py)."""
@@ -66,7 +67,10 @@ MARIADB = Build(
     ("mariadb-server-core", "mariadb-client-core", *_MARIADB_LIBRARIES),
     ("usr/sbin/mariadbd", "usr/bin/mariadb", "**/*-linux-gnu/*.so.?"),
 )
+REDIS_PY = Build("6.4.0", "PyPI", ("redis", "async-timeout==5.0.1"))
 
+STALE = r"^finding .*read \d+ at"
+CUT = r"^fault \S+ cut .*: touched \d"
 LOST = r"^finding .*confirmed writes? (was|were) lost"
 STAYS_DOWN = r"^finding (exit|recovery|traffic)"
 
@@ -147,4 +151,62 @@ BUGS = {
         replace(MARIADB, setting="SNAPSHOT_ISOLATION=on"),
         ("^finding .*(G-single|internal|lost.update)",),
     ),
+    "leveldb-195": Bug(
+        "https://github.com/google/leveldb/issues/195",
+        "leveldb/search.yaml",
+        Build("1.23", "bookworm", ("libleveldb1d", "python3-plyvel", "libsnappy1v5")),
+        None,
+        (r"^fault .*undid .*the rename of \S+ to db/CURRENT", f"{LOST}|Corruption|MANIFEST"),
+    ),
+    "beanstalkd-compaction": Bug(
+        "no report found",
+        "beanstalkd/search.yaml",
+        Build("1.12", "bookworm", ("beanstalkd",)),
+        None,
+        (LOST, r"^fault .*just after removal \d+ of /data/binlog"),
+    ),
+    "raftos-30": Bug(
+        "https://github.com/zhebrak/raftos/pull/30",
+        "raftos/search.yaml",
+        Build("0.2.6", "PyPI", ("raftos", "msgpack==1.1.0")),
+        None,
+        ("^finding recovery", r"with [1-9]\d* uncommitted entries(?!(?s:.*)leads term)"),
+    ),
+    "dqlite-207": Bug(
+        "https://github.com/canonical/go-dqlite/issues/207",
+        "dqlite/search.yaml",
+        Build("1.11", "bookworm", ("go-dqlite", "libdqlite0", "libraft2", "libuv1")),
+        None,
+        (STALE, CUT),
+    ),
+    "zookeeper-2136": Bug(
+        "https://issues.apache.org/jira/browse/ZOOKEEPER-2136",
+        "zookeeper-cluster/register.yaml",
+        ZOOKEEPER,
+        None,
+        (STALE, CUT),
+    ),
+    "etcd-14110": Bug(
+        "https://github.com/etcd-io/etcd/issues/14110",
+        "etcd-transactions/search.yaml",
+        ETCD,
+        FIXED_ETCD,
+        ("^log .*panic: unexpected error during txn",),
+    ),
+    "redis-py-3554": Bug(
+        "https://github.com/redis/redis-py/issues/3554",
+        "redis-py/search.yaml",
+        REDIS_PY,
+        None,
+        ("^finding traffic",),
+    ),
 }
+
+SQLITE = Build("3.40.1", "bookworm", ("sqlite3", "libsqlite3-0"), ("usr/bin/sqlite3", "**/libsqlite3.so.0"))
+CONTROLS = {
+    "sqlite": Bug("", "sqlite/search.yaml", None, SQLITE, ()),
+    "lmdb": Bug("", "lmdb/search.yaml", None, Build("0.9.24", "bookworm", ("liblmdb0", "python3-lmdb")), ()),
+    "etcd-fixed": Bug("", "etcd/search.yaml", None, FIXED_ETCD, ()),
+    "etcd-fixed-cluster": Bug("", "etcd-cluster/search.yaml", None, FIXED_ETCD, ()),
+}
+BUGS |= CONTROLS

@@ -1,4 +1,4 @@
-"""A client of ZooKeeper that stays alive. It answers each line `add VALUE` or `read` with one line."""
+"""A client of ZooKeeper that stays alive. It answers each request, such as `add VALUE`, with one line."""
 
 import socket
 import sys
@@ -9,7 +9,7 @@ while (connection := socket.socket()).connect_ex(("127.0.0.1", 2181)):
     time.sleep(0.1)
 server = connection.makefile("rwb")
 
-CREATE, SET_DATA, GET_CHILDREN, ALL_PERMISSIONS = 1, 5, 8, 31
+CREATE, GET_DATA, SET_DATA, GET_CHILDREN, SYNC, ALL_PERMISSIONS = 1, 4, 5, 8, 9, 31
 
 
 def sized(data: bytes) -> bytes:
@@ -40,6 +40,13 @@ for request in sys.argv[1:] or sys.stdin:
             acl = pack("!ii", 1, ALL_PERMISSIONS) + sized(b"world") + sized(b"anyone")
             ask(CREATE, f"/{value}", sized(b"") + acl + pack("!i", 0))
             print("OK", flush=True)
+        case ["set", value]:
+            ask(SET_DATA, "/", sized(value.encode()) + pack("!i", -1))
+            print("OK", flush=True)
+        case ["get"]:
+            ask(SYNC, "/", b"")
+            data = ask(GET_DATA, "/", b"\0")
+            print(data[4 : 4 + unpack_from("!i", data)[0]].decode(), flush=True)
         case ["read"]:
             ask(SET_DATA, "/", sized(b"") + pack("!i", -1))  # only a read after a write is linearizable
             children, names, at = ask(GET_CHILDREN, "/", b"\0"), [], 4

@@ -1,0 +1,17 @@
+# A control: LMDB is durable with its defaults, so every seed must pass.
+# This gets the build for the variable BUILD, and searches it:
+#     make explore BUGS=lmdb
+title: LMDB
+compose: ./compose.yaml
+nodes: 1
+data: {db: /data}
+traffic:
+  - from: db
+    model: set
+    client: [python3, -S, /app/client.py]
+    add: "add {value}"
+    read: read
+    clients: 1
+    every: 200ms
+    settle: 5s
+chaos: [{containers: [db]}]

@@ -1,0 +1,19 @@
+# A read after sync() should return the last confirmed write.
+# In ZooKeeper 3.8.0 it can be stale.
+# The scenario says nothing about the bug. This gets the build for the variable BUILD, and searches it:
+#     make explore BUGS=zookeeper-2136
+title: Reads of ZooKeeper after sync()
+compose: ./compose.yaml
+nodes: 1
+data: {n1: /data, n2: /data, n3: /data}
+setup: [{containers: [n1, n2, n3], command: [python3, -S, /app/client.py, get]}]
+traffic:
+  - from: [n1, n2, n3]
+    model: register
+    client: [python3, -S, /app/client.py]
+    write: {command: "set {value}", ok: ^OK$}
+    read: get
+    clients: 1
+    every: 300ms
+    timeout: 20s    # a client that is replaced loses its session
+chaos: [{containers: [n1, n2, n3], without: [power-failure, crash-point]}]

@@ -1,0 +1,123 @@
+"""Measures at the end of a run what its random faults have covered."""
+
+from __future__ import annotations
+
+import bisect
+from collections.abc import Iterator, Sequence
+
+from shoal.node.chaos.faults import Direction
+from shoal.node.errors import NodeError
+from shoal.node.model.crash_points import MOMENTS, SITES_MAX
+from shoal.scenario.faults.record import Fault
+from shoal.scenario.models.base import confirmed_writes
+from shoal.scenario.play.run import Run
+from shoal.scenario.results.coverage import STRICT_DISK, Coverage
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema import model
+from shoal.scenario.schema.fault_steps import PartitionStep
+from shoal.scenario.schema.variant import ScenarioWithChangedFaults
+from shoal.scenario.validation.recipe_kinds import container_has_data_folder
+from shoal.scenario.worlds.testbed import Unsupported
+
+INJECTION_S = 0.05
+"""A write this soon after the start of a fault does not count, because the fault may not yet be in force."""
+
+
+async def measure_coverage(run: Run, result: Result) -> Coverage | None:
+    """Return the coverage of a finished run; None if its scenario has no `chaos`."""
+    variant = ScenarioWithChangedFaults.from_scenario(run.scenario)
+    if variant.drawn is None:
+        return None
+    drawn = [fault for fault in run.faults.faults.values() if fault.step.id in variant.drawn]
+    touching = {effect.step for effect in result.faults if effect.hits}
+    effective = [fault for fault in drawn if fault.number in touching]
+    cuts = (fault for fault in effective if isinstance(fault.step, PartitionStep))
+    hit = tuple(run.lifecycle.tried_points.names)
+    seen, may_lack_points = await _seen_points(run)
+    went_on = list(_progress_without_members(run, result, effective, variant.targets))
+    return Coverage(
+        drawn_kinds=_kinds_of_faults(drawn),
+        effective_kinds=_kinds_of_faults(effective),
+        seen_points=tuple(dict.fromkeys((*seen, *hit))),
+        hit_points=hit,
+        may_lack_points=may_lack_points,
+        longest_partition_s=round(
+            max(((cut.ended or result.lasted_s) - cut.began for cut in cuts), default=0.0), 3
+        ),
+        absences=len(went_on),
+        went_on=sum(went_on),
+    )
+
+
+async def _seen_points(run: Run) -> tuple[list[str], bool]:
+    """Return the crash points that real programs have passed, and whether some may be missing."""
+    points: list[str] = []
+    may_lack = False
+    for name, placed in run.docker.containers.items():
+        if run.testbed.world == "simulated" or not container_has_data_folder(run.scenario, name):
+            continue
+        if run.faults.is_node_unavailable(placed.node):
+            may_lack = True
+            continue
+        try:
+            sites = (await run.testbed.data_folders(placed.node, name)).seen_disk_calls()
+        except (Unsupported, NodeError):
+            may_lack = True
+            continue
+        may_lack |= len(sites) >= SITES_MAX
+        points += [site.point_name(when) for site in sites for when in MOMENTS]
+    return points, may_lack
+
+
+def _progress_without_members(
+    run: Run, result: Result, faults: Sequence[Fault], targets: frozenset[str]
+) -> Iterator[bool]:
+    """Yield for each fault that took away some members, but not all, whether the others confirmed a write."""
+    if not result.workloads:
+        return
+    writes = [write for workload in result.workloads for write in confirmed_writes(workload.operations)]
+    writes.sort(key=lambda write: write.began)
+    members = {name for name, placed in run.docker.containers.items() if {name, placed.node} & targets}
+    by_id: dict[str, list[Fault]] = {}  # the targets of one step share its id
+    for fault in faults:
+        by_id.setdefault(fault.step.id, []).append(fault)
+    for parts in by_id.values():
+        away = {name for part in parts for name in run.faults.containers_taken_away(part)}
+        if not away or away == members:
+            continue
+        began = max(part.began for part in parts) + INJECTION_S
+        ended = min(
+            min(part.ended or result.lasted_s, part.began + model.fault_duration_of(part.step))
+            for part in parts
+        )
+        first, last = (bisect.bisect(writes, at, key=lambda write: write.began) for at in (began, ended))
+        yield any(write.ended < ended and write.container not in away for write in writes[first:last])
+
+
+def _kinds_of_faults(faults: Sequence[Fault]) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(kind for fault in faults for kind in _kinds_of_step(fault.step)))
+
+
+def _kinds_of_step(step: model.AnyStep) -> Iterator[str]:
+    """Yield the kinds of `chaos` that a random step stands for."""
+    match step:
+        case model.KillStep():
+            if step.point:
+                yield "crash-point"
+            if not step.power:
+                yield "kill"
+            if step.power or step.node:
+                yield "power-failure"
+                if step.disk == "strict":
+                    yield STRICT_DISK
+        case PartitionStep():
+            is_one_way = step.one_way or step.direction is not Direction.BOTH
+            yield step.shape or ("one-way" if is_one_way else "partition")
+        case model.DiskStep(full=True):
+            yield "full-disk"
+        case model.DiskStep():
+            yield "failing-disk" if step.failing else "slow-disk"
+        case model.RestartStep(loses_files=True):
+            yield "lose-files"
+        case _:
+            yield str(step.__struct_config__.tag)

@@ -1,0 +1,84 @@
+"""Defines what the random faults of a run or a search have covered, and what they have left out."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, get_args
+
+import msgspec
+
+from shoal.judge.values import counted
+from shoal.scenario.schema.chaos_kinds import ChaosKind
+
+STRICT_DISK = "the strict disk"
+KINDS: tuple[str, ...] = (*(kind for kind in get_args(ChaosKind) if kind != "auto"), STRICT_DISK)
+POINTS_MAX = 10_000
+"""How many crash points a search tells apart."""
+SHOWN_MAX = 3
+
+
+class Coverage(msgspec.Struct, frozen=True, kw_only=True):
+    """What random faults have covered. The sum of two is the coverage of both runs."""
+
+    drawn_kinds: tuple[str, ...] = ()
+    effective_kinds: tuple[str, ...] = ()
+    """The kinds of the faults that touched something."""
+    seen_points: tuple[str, ...] = ()
+    hit_points: tuple[str, ...] = ()
+    may_lack_points: bool = False
+    """Whether the programs have passed crash points that ``seen_points`` may lack."""
+    longest_partition_s: float = 0.0
+    absences: int = 0
+    """How many faults killed, paused or cut off some members, while clients could show progress."""
+    went_on: int = 0
+    """During how many of those the other members confirmed a new write."""
+
+    def __add__(self, other: Coverage) -> Coverage:
+        seen, hit = _union(self.seen_points, other.seen_points), {*self.hit_points, *other.hit_points}
+        return Coverage(
+            drawn_kinds=_union(self.drawn_kinds, other.drawn_kinds),
+            effective_kinds=_union(self.effective_kinds, other.effective_kinds),
+            seen_points=seen[:POINTS_MAX],
+            hit_points=tuple(point for point in seen[:POINTS_MAX] if point in hit),
+            may_lack_points=self.may_lack_points or other.may_lack_points or len(seen) > POINTS_MAX,
+            longest_partition_s=max(self.longest_partition_s, other.longest_partition_s),
+            absences=self.absences + other.absences,
+            went_on=self.went_on + other.went_on,
+        )
+
+    @property
+    def never_drawn(self) -> list[str]:
+        """The kinds of fault that `chaos` has, and that did not occur."""
+        return [kind for kind in KINDS if kind not in self.drawn_kinds]
+
+    def summary_lines(self) -> Iterator[str]:
+        """Yield the sentences for the summary of a search."""
+        if self.seen_points:
+            yield self._describe_points()
+        if self.longest_partition_s:
+            yield f"The longest partition lasted {self.longest_partition_s:.1f} s."
+        if self.absences:
+            absences = f"{counted(self.absences, 'fault')} that took one away"
+            yield f"The system went on without a member in {self.went_on:,} of {absences}."
+        if idle := [kind for kind in self.drawn_kinds if kind not in self.effective_kinds]:
+            yield f"Drawn, but touched nothing: {', '.join(idle)}."
+        if self.never_drawn:
+            yield f"Never drawn: {', '.join(self.never_drawn)}."
+
+    def as_json(self) -> dict[str, Any]:
+        """Return the coverage as --json prints it for a search."""
+        return {**msgspec.to_builtins(self), "never_drawn": self.never_drawn}
+
+    def _describe_points(self) -> str:
+        least, hit = "at least " if self.may_lack_points else "", set(self.hit_points)
+        text = f"Crash points: {len(hit):,} hit of {least}{len(self.seen_points):,} seen"
+        if missed := [point for point in self.seen_points if point not in hit]:
+            shown = (point if point.isprintable() else ascii(point) for point in missed[:SHOWN_MAX])
+            text += f"; not hit: {', '.join(shown)}"
+        if missed[SHOWN_MAX:]:
+            text += f" and {len(missed) - SHOWN_MAX:,} more"
+        return f"{text}."
+
+
+def _union(first: tuple[str, ...], second: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(dict.fromkeys((*first, *second)))
