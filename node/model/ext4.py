@@ -8,21 +8,23 @@ question: can the loss happen on an ordinary Linux server? It works on the same 
 what ext4 stores without being asked. Each row below shows a part of the file system's state and when it
 reaches the disk:
 
-    journal     keeps names, owners and truncates in order. It commits at each sync, and after 5 s
+    journal     keeps names, owners and truncates in order. It commits after 5 s, and at each sync but an
+                fdatasync of overwritten blocks
     content     is written back after 30 s, or at once if the file replaces another one (auto_da_alloc)
-    size        grows to the end of a write or of a block, after the data is written (data=ordered)
+    size        grows to the end of a write or of a block, at the commit after the writeback (data=ordered)
 
 The caller tracks commits and writebacks. This module either draws an outcome for one file, or checks whether
 an outcome of the strict model is possible here too.
 
 It draws only states that ext4's documentation allows, but not all of them. The journal can commit at any
-moment, so the model assumes a commit wherever it does not know the order of two changes.
+moment, so the model assumes a commit wherever it cannot tell. tests/node/edge/keeper/test_real_ext4.py
+compares it with a real ext4.
 
 Invariants
 ----------
 
-1. The size lies between the size that the journal is sure to have and the present size. So a truncate is
-   never undone.
+1. The journal's last transaction is lost or kept as a whole. Without it, a file has its committed size, and
+   the blocks that truncates have cut.
 2. Appends that were not written back survive only if the journal has committed its last transaction.
 3. A block that an append has allocated never has old content, because its data precedes the new size.
    Appended data can turn into zeros only in the last block that was allocated already.
@@ -62,6 +64,10 @@ class WritebackState(NamedTuple):
         """Return whether the file has been dirty for so long that the kernel has written it to the disk."""
         return now_ns - self.dirty_since_ns >= WRITEBACK_NS
 
+    def stored_size(self, sizes: FileSizesSinceSync) -> int:
+        """Return the size that the file is sure to have after the journal's next commit."""
+        return min(max(self.size, sizes.lowest), sizes.current_size)
+
 
 class FileWithUnsyncedChanges(NamedTuple):
     """A file with unsynced changes: its last synced version, its later sizes, and its writeback state."""
@@ -70,11 +76,18 @@ class FileWithUnsyncedChanges(NamedTuple):
     sizes: FileSizesSinceSync
     flushed: WritebackState
     read: Read
+    committed: FileVersion | None = None
+    """The file before the journal's last transaction, if that has changed its size."""
 
-    @property
-    def smallest_surviving_size(self) -> int:
-        """The smallest size that the file can have after a power failure."""
-        return min(max(self.flushed.size, self.sizes.lowest), self.sizes.current_size)
+    def without_identical_blocks(self, version: FileVersion) -> FileVersion:
+        """Return a version with only the blocks that differ from the present file."""
+        blocks = {
+            at: block
+            for at, block in version.blocks.items()
+            if at < version.size
+            and not self.read(at).ljust(BLOCK_BYTES, b"\0").startswith(block[: version.size - at])
+        }
+        return FileVersion(version.size, blocks)
 
     def revertible_blocks(self) -> dict[int, bytes]:
         """Return the file's overwritten blocks that could get their old content back in a power failure.
@@ -102,7 +115,7 @@ class FileWithUnsyncedChanges(NamedTuple):
         On ext4, an append within an already allocated block can persist the new file size before the data.
         Return None if that cannot happen to this file.
         """
-        old_size = self.smallest_surviving_size
+        old_size = self.flushed.stored_size(self.sizes)
         start = old_size - old_size % BLOCK_BYTES
         size = self.sizes.largest_surviving_size_up_to(start + BLOCK_BYTES, BLOCK_BYTES)
         if self.sizes.is_overwritten or not start < old_size < size:
@@ -116,9 +129,9 @@ def choose_version_after_power_failure(
     """Choose at random what ext4 leaves of a file after a power failure; None if nothing is lost.
 
     ``has_committed`` says whether the journal's latest transaction reached the disk. If it did not, the
-    pending appends are lost.
+    pending appends and truncates are lost.
     """
-    size, blocks = file.smallest_surviving_size, file.revertible_blocks()
+    size, blocks = file.flushed.stored_size(file.sizes), file.revertible_blocks()
     if rng.random() < 0.5:  # the writeback had begun
         blocks = {at: block for at, block in blocks.items() if rng.random() < 0.5}
         if has_committed:
@@ -126,13 +139,23 @@ def choose_version_after_power_failure(
                 return with_zeros
             limit = rng.choice((file.sizes.current_size, rng.randint(size, file.sizes.current_size)))
             size = max(size, file.sizes.largest_surviving_size_up_to(limit, BLOCK_BYTES))
-    blocks = {at: block for at, block in blocks.items() if at < size}
-    return FileVersion(size, blocks) if blocks or size != file.sizes.current_size else None
+    if file.committed and not has_committed:
+        size, blocks = file.committed.size, {**blocks, **file.committed.blocks}
+    left = file.without_identical_blocks(FileVersion(size, blocks))
+    return left if left.blocks or size != file.sizes.current_size else None
 
 
-def is_possible_after_power_failure(file: FileWithUnsyncedChanges, left: FileVersion) -> bool:
+def is_possible_after_power_failure(
+    file: FileWithUnsyncedChanges, left: FileVersion, *, has_committed: bool
+) -> bool:
     """Return whether a power failure on ext4 could leave ``file`` in the state ``left``."""
+    if file.committed and not has_committed:
+        committed = file.without_identical_blocks(file.committed)
+        most = {**file.revertible_blocks(), **committed.blocks}
+        return left.size == committed.size and committed.blocks.items() <= left.blocks.items() <= most.items()
     if left == file.with_zeroed_tail():
         return True
-    size = max(file.smallest_surviving_size, file.sizes.largest_surviving_size_up_to(left.size, BLOCK_BYTES))
+    size = max(
+        file.flushed.stored_size(file.sizes), file.sizes.largest_surviving_size_up_to(left.size, BLOCK_BYTES)
+    )
     return left.size == size and left.blocks.items() <= file.revertible_blocks().items()

@@ -18,9 +18,10 @@ from shoal.linux import syscalls
 
 from ....model.changed_names import UnsyncedDirectoryChanges
 from ....model.torn_files import BLOCK_BYTES, UNDO_BYTES_MAX
-from .inodes import Inode, VolumeInodeManager
+from .inodes import Inode, VolumeInodeManager, check_empty, set_owner
 from .journal import Ext4JournalEmulator
-from .undo_log import ZEROS, Entry, UndoLog
+from .transaction import ZEROS, Entry
+from .undo_log import UndoLog
 
 BLOCK_BYTES_MAX = UNDO_BYTES_MAX
 CHANGES_MAX = 100_000
@@ -41,21 +42,24 @@ class _UnsyncedChangeTracker:
 
     def __init__(self, inodes: VolumeInodeManager, log: UndoLog) -> None:
         self.inodes, self.log = inodes, log
+        self.journal = Ext4JournalEmulator(log, self._purge_trashed_file_if_unneeded)
         self.written_back = 0
         self.names: UnsyncedDirectoryChanges[Entry] = UnsyncedDirectoryChanges()
         self._removed: dict[int, int] = {}
         """The bytes of each file that stays in the trash only because its removal can be lost."""
         self._removed_bytes = 0
 
-    def make_durable(self, inode: Inode) -> None:
+    def make_durable(self, inode: Inode, *, is_data_only: bool = False) -> None:
         """Emulate fsync, so that a power failure can no longer lose the changes to a file or directory.
 
         This covers its contents and the directory entries that point to it. As in a journaling file system,
         it also covers every pending chmod and chown in the data folder, which programs rarely sync
-        explicitly.
+        explicitly. ``is_data_only`` means fdatasync.
         """
         log = self.log
-        log.record_journal_commit()
+        has_metadata = inode.is_directory or self.names.entries_persisted_by_fsync(inode.number)
+        if has_metadata or not (is_data_only and self.journal.is_only_overwritten(inode.number)):
+            self.journal.commit()
         log.mark_file_durable(inode.number)
         log.mark_owners_durable()
         self._make_directory_entries_durable(inode.number)
@@ -95,12 +99,13 @@ class _UnsyncedChangeTracker:
             return
         found = os.stat(inode.name, dir_fd=inodes.file_descriptor_for(inodes.trash), follow_symlinks=False)
         is_last = inode.is_directory or found.st_nlink == 1
-        if self.names.has_unsynced_name_removal(number):
+        if self.names.has_unsynced_name_removal(number) or self.log.transaction.unlinked[number]:
             if is_last:
                 self._removed[number] = found.st_blocks * 512
                 self._removed_bytes += self._removed[number]
             return
         if is_last:  # a new file can get its number
+            self.journal.before_deletion(number)
             self.log.mark_file_durable(number)
             if number in self.log.owners:
                 self.log.mark_owners_durable()
@@ -112,10 +117,10 @@ class _UnsyncedChangeTracker:
         This makes the largest unsynced changes durable, so that their undo records can be dropped.
         """
         log = self.log
-        if log.block_bytes + self._removed_bytes <= BLOCK_BYTES_MAX:
+        if log.block_bytes + log.transaction.block_bytes + self._removed_bytes <= BLOCK_BYTES_MAX:
             return
         self.written_back += 1
-        log.record_journal_commit()
+        self.journal.commit()
         costs = {number: synced.cost for number, synced in log.files.items()}
         costs |= {number: size + costs.get(number, 0) for number, size in self._removed.items()}
         for number in sorted(costs, key=costs.__getitem__, reverse=True):
@@ -141,8 +146,8 @@ class UndoableFolder:
 
     def __init__(self, inodes: VolumeInodeManager, log: UndoLog) -> None:
         self.inodes, self.log = inodes, log
-        self.journal = Ext4JournalEmulator(log)
         self._unsynced = unsynced = _UnsyncedChangeTracker(inodes, log)
+        self.journal = unsynced.journal
         self.sync, self.sync_all, self.release = (
             unsynced.make_durable,
             unsynced.sync_all,
@@ -168,7 +173,7 @@ class UndoableFolder:
         file = self.inodes.file_descriptor_for(inode)
         if size > self._record_old_content_in_undo_log(inode.number, file, size, 1 << 63, is_cut=True):
             self._record_size_in_undo_log(inode.number, size, size)
-        self.journal.commit_new_file_size(inode.number, size)
+        self.journal.before_resize(inode.number, file, size)
         os.ftruncate(file, size)
         self._record_size_in_undo_log(inode.number, size, size)
 
@@ -181,10 +186,12 @@ class UndoableFolder:
         )
         if zeroes:
             self._record_size_in_undo_log(inode.number, offset, size)
-            self.journal.mark_written_to_disk(inode.number)
+            self.journal.write_back(inode.number)
         if end > size and not mode & syscalls.FALLOC_FL_KEEP_SIZE:
             self._record_size_in_undo_log(inode.number, end, end)
-            self.journal.commit_new_file_size(inode.number, end)
+            self.journal.before_resize(inode.number, file, end)
+        if mode or end <= size:  # the transaction can only take back a plain growth
+            self.journal.commit()
         syscalls.fallocate(file, mode, offset, length)
 
     def _record_size_in_undo_log(self, number: int, start: int, size: int) -> None:
@@ -212,10 +219,12 @@ class UndoableFolder:
             synced = log.record_old_size(number, size)
         log.record_resize(number, size, size)  # the last call may have failed
         if synced.flushed.is_due(time.monotonic_ns()):
-            self.journal.mark_written_to_disk(number)
+            self.journal.write_back(number)
+            self.journal.commit()
         end = min(end, size, synced.size if is_cut else size)
         if end - start > BLOCK_BYTES_MAX:
             self._unsynced.written_back += 1
+            self.journal.commit()
             log.mark_file_durable(number)
         elif start < end:
             blocks = {}
@@ -233,11 +242,12 @@ class UndoableFolder:
 
     def set_owner(self, inode: Inode, mode: int, uid: int, gid: int) -> None:
         """Change an inode's mode, uid and gid. A value of -1 leaves that attribute unchanged."""
+        found = os.fstat(self.inodes.file_descriptor_for(inode))
+        owner = stat.S_IMODE(found.st_mode), found.st_uid, found.st_gid
         if inode.number not in self.log.owners:
             self._unsynced.enforce_change_limit()
-            found = os.fstat(self.inodes.file_descriptor_for(inode))
-            self.log.record_old_owner(inode.number, (stat.S_IMODE(found.st_mode), found.st_uid, found.st_gid))
-        self.log.record_journal_commit()
+            self.log.record_old_owner(inode.number, owner)
+        self.journal.before_change_of_owner(inode.number, owner)
         set_owner(self.inodes, inode, mode, uid, gid)
 
     # -- names ------------------------------------------------------------------------------------
@@ -288,7 +298,7 @@ class UndoableFolder:
     def remove_entry(self, directory: Inode, name: bytes) -> None:
         """Remove a file or an empty directory."""
         inode = self._require_inode(directory, name)
-        _check_empty(self.inodes, inode)
+        check_empty(self.inodes, inode)
         with self._record_entry_changes_in_undo_log((directory, name)):
             self.inodes.unlink_and_keep_in_trash(inode, directory, name)
 
@@ -301,7 +311,7 @@ class UndoableFolder:
         if moved is replaced:
             return
         if replaced is not None:
-            self.journal.mark_written_to_disk(moved.number)  # auto_da_alloc
+            self.journal.write_back(moved.number)  # auto_da_alloc
         with (
             self._record_entry_changes_in_undo_log(source, target),
             _trash_replaced_inode(inodes, self.log, target, None if flags else replaced),
@@ -327,16 +337,15 @@ class UndoableFolder:
         that have changed are tracked as unsynced.
         """
         self._unsynced.enforce_change_limit()
-        log, logged = self.log, []
+        log, logged, before = self.log, [], {}
         try:
             for directory, name in places:
-                found = self.inodes.find(directory, name)
-                if (directory.number, name) not in log.names:
-                    log.record_old_entry((directory.number, name), found.number if found else 0)
+                entry, found = (directory.number, name), self.inodes.find(directory, name)
+                before[entry] = found.number if found else 0
+                if entry not in log.names:
+                    log.record_old_entry(entry, before[entry])
                 logged.append((directory, name))
-            self.journal.commit_if_needed_before_change(
-                (directory.number, name) for directory, name in places
-            )
+            self.journal.before_change_of_names(before)
             yield
         finally:
             unchanged = []
@@ -346,6 +355,7 @@ class UndoableFolder:
                 self._unsynced.names.record_change(
                     entry, log.names[entry], now, is_directory=bool(found and found.is_directory)
                 )
+                self.journal.after_change_of_name(entry, now)
                 if now == log.names[entry]:
                     unchanged.append(entry)
             if unchanged:
@@ -368,7 +378,7 @@ def _trash_replaced_inode(
             inodes.put_in_trash(replaced)
         yield
         return
-    _check_empty(inodes, replaced)
+    check_empty(inodes, replaced)
     log.record_directory_replacement(entry := (place[0].number, place[1]), replaced.number)
     try:
         inodes.put_in_trash(replaced)
@@ -377,20 +387,3 @@ def _trash_replaced_inode(
         if inodes.find(*place) is None:
             inodes.link_into_directory(replaced, *place)
         log.record_directory_replacement(entry, 0)
-
-
-def _check_empty(inodes: VolumeInodeManager, inode: Inode) -> None:
-    if inode.is_directory and os.listdir(inodes.file_descriptor_for(inode)):
-        raise OSError(errno.ENOTEMPTY, os.strerror(errno.ENOTEMPTY))
-
-
-def set_owner(inodes: VolumeInodeManager, inode: Inode, mode: int, uid: int, gid: int) -> None:
-    """Change an inode's mode, uid and gid, without recording that in the undo log.
-
-    A value of -1 leaves the attribute unchanged. For a symlink, ``mode`` is ignored.
-    """
-    itself = f"/proc/self/fd/{inodes.file_descriptor_for(inode)}"  # a symlink itself, not its target
-    if (uid, gid) != (-1, -1):
-        os.chown(itself, uid, gid)
-    if mode >= 0 and inode.kind != stat.S_IFLNK:
-        os.chmod(itself, mode)

@@ -164,6 +164,24 @@ class VolumeInodeManager:
         self._known.pop(inode.number, None)
 
 
+def check_empty(inodes: VolumeInodeManager, inode: Inode) -> None:
+    """Raise OSError if an inode is a directory with entries."""
+    if inode.is_directory and os.listdir(inodes.file_descriptor_for(inode)):
+        raise OSError(errno.ENOTEMPTY, os.strerror(errno.ENOTEMPTY))
+
+
+def set_owner(inodes: VolumeInodeManager, inode: Inode, mode: int, uid: int, gid: int) -> None:
+    """Change an inode's mode, uid and gid, without recording that in the undo log.
+
+    A value of -1 leaves the attribute unchanged. For a symlink, ``mode`` is ignored.
+    """
+    itself = f"/proc/self/fd/{inodes.file_descriptor_for(inode)}"  # a symlink itself, not its target
+    if (uid, gid) != (-1, -1):
+        os.chown(itself, uid, gid)
+    if mode >= 0 and inode.kind != stat.S_IFLNK:
+        os.chmod(itself, mode)
+
+
 def _open(directory: int, inode: Inode) -> int:
     flags = _OPEN_FLAGS.get(inode.kind, syscalls.O_PATH) | os.O_NOFOLLOW | os.O_NOCTTY
     opened = os.open(inode.name, flags, dir_fd=directory)

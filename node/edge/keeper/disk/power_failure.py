@@ -22,11 +22,10 @@ from ....model.torn_files import (
     FileVersion,
     choose_version_after_power_failure,
 )
-from .folder import set_owner
-from .inodes import Inode, VolumeInodeManager
-from .journal import is_commit_due
+from .inodes import Inode, VolumeInodeManager, set_owner
 from .status import LostChanges, PowerCut
-from .undo_log import Entry, FileStateAtLastSync, UndoLog
+from .transaction import Entry, Transaction
+from .undo_log import FileStateAtLastSync, UndoLog
 from .undone_calls import describe_undone_calls
 
 
@@ -38,7 +37,7 @@ def recover(inodes: VolumeInodeManager, log: UndoLog, rng: random.Random, cut: P
     lost: list[str] = []
     undone: list[str] = []
     needs_strict = False
-    if log.files or log.names or log.owners:
+    if log.files or log.names or log.owners or log.transaction.began_ns is not None:
         found = _find_logged_inodes(inodes, log)
         if not log.is_decided:
             _undo_interrupted_rename(inodes, log, found)
@@ -64,7 +63,10 @@ def _find_logged_inodes(inodes: VolumeInodeManager, log: UndoLog) -> dict[int, I
     Records of missing inodes, which somebody has deleted without going through FUSE, are dropped from the
     log.
     """
-    wanted = {*log.files, *log.owners, *log.names.values(), *(directory for directory, _ in log.names)}
+    parts: tuple[UndoLog | Transaction, ...] = log, log.transaction
+    wanted = set(log.files)
+    for part in parts:
+        wanted |= {*part.owners, *part.names.values(), *(directory for directory, _ in part.names)}
     found = {inodes.root.number: inodes.root}
     for top in (inodes.trash, inodes.root):
         for directory, name, inode in inodes.walk(top):
@@ -74,12 +76,13 @@ def _find_logged_inodes(inodes: VolumeInodeManager, log: UndoLog) -> dict[int, I
                 found[inode.number] = inode
     files = {number for number, inode in found.items() if inode.kind == stat.S_IFREG}
     log.files = {number: synced for number, synced in log.files.items() if number in files}
-    log.owners = {number: owner for number, owner in log.owners.items() if number in found}
-    log.names = {
-        entry: number
-        for entry, number in log.names.items()
-        if entry[0] in found and (not number or (number in found and found[number] is not inodes.root))
-    }
+    for part in parts:
+        part.owners = {number: owner for number, owner in part.owners.items() if number in found}
+        part.names = {
+            entry: number
+            for entry, number in part.names.items()
+            if entry[0] in found and (not number or (number in found and found[number] is not inodes.root))
+        }
     return found
 
 
@@ -103,17 +106,18 @@ def _choose_lost_changes(
     Only the lost changes stay in the undo log, ready to be rolled back. Returns True if the outcome is
     possible under Shoal's "strict" disk model but could not happen on ext4.
     """
-    changed = _changed_directory_entries(inodes, log, found)
-    uncommitted = set() if is_commit_due(log, cut.at_ns) else log.names.keys() & log.uncommitted.keys()
+    running = Transaction() if log.transaction.is_due(cut.at_ns) else log.transaction
     if cut.model == "ext4":
-        lost = uncommitted if rng.random() < 0.5 else set()
+        has_committed = running.began_ns is None or rng.random() < 0.5
+        log.names, log.owners = ({}, {}) if has_committed else (running.names, running.owners)
     else:
-        lost = log.names.keys() - changed.choose_surviving_changes(rng)
-    # A journal that has a later name has the owners, too.
-    if cut.model == "ext4" or len(lost) < len(log.names) or rng.random() < 0.5:
-        log.owners = {}
-    log.names = {entry: number for entry, number in log.names.items() if entry in lost}
-    needs_strict = bool(log.owners) or lost not in (set(), uncommitted)
+        kept = _changed_directory_entries(inodes, log, found).choose_surviving_changes(rng)
+        if kept or rng.random() < 0.5:  # a journal that has a later name has the owners, too
+            log.owners = {}
+        log.names = {entry: number for entry, number in log.names.items() if entry not in kept}
+    # Whether ext4 can leave the outcome with its running transaction, and without it.
+    fits_with = not (log.names or log.owners)
+    fits_without = log.names == running.names and log.owners.items() <= running.owners.items()
     for number, synced in list(log.files.items()):
         inodes.close_oldest_descriptors()
         opened = inodes.file_descriptor_for(found[number])
@@ -123,10 +127,14 @@ def _choose_lost_changes(
             ext4.WritebackState(size, has_blocks=True) if synced.flushed.is_due(cut.at_ns) else synced.flushed
         )
         file = ext4.FileWithUnsyncedChanges(
-            FileVersion(synced.size, synced.blocks), synced.sizes, flushed, read
+            FileVersion(synced.size, synced.blocks),
+            synced.sizes,
+            flushed,
+            read,
+            running.committed_version(number),
         )
         if cut.model == "ext4":
-            left = ext4.choose_version_after_power_failure(file, rng, has_committed=not lost)
+            left = ext4.choose_version_after_power_failure(file, rng, has_committed=has_committed)
         else:
             left = choose_version_after_power_failure(
                 file.synced, file.sizes, size, read, rng, must_lose=True
@@ -134,13 +142,14 @@ def _choose_lost_changes(
         if left is None:
             del log.files[number]
         else:
-            needs_strict |= not ext4.is_possible_after_power_failure(file, left)
+            fits_with &= ext4.is_possible_after_power_failure(file, left, has_committed=True)
+            fits_without &= ext4.is_possible_after_power_failure(file, left, has_committed=False)
             log.files[number] = FileStateAtLastSync(
                 left.size, FileSizesSinceSync(left.size), dict(left.blocks)
             )
-    log.is_decided = True
+    log.is_decided, log.transaction = True, Transaction()
     log.compact_file()
-    return needs_strict
+    return cut.model == "strict" and not (fits_with or fits_without)
 
 
 def _changed_directory_entries(

@@ -40,7 +40,7 @@ _WRITE_IN, _WRITE_OUT = Struct("=8xQII16x"), Struct("=I4x")
 _DATA = _IN.size + _WRITE_IN.size
 _LOOKUP, _FORGET, _WRITE, _STATFS, _FSYNC, _FSYNCDIR = 1, 2, 16, 17, 20, 30
 _INTERRUPT, _BATCH_FORGET, _FALLOCATE = 36, 42, 43
-_FROM_CACHE, _PUNCH_HOLE = 1, 2
+_FROM_CACHE, _PUNCH_HOLE, _DATA_ONLY = 1, 2, 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +54,7 @@ class _DelayedSync:
     unique: int
     inode: Inode | None
     """The inode to sync; None for the whole volume."""
+    is_data_only: bool
     faults: frozenset[str]
 
 
@@ -111,7 +112,8 @@ class VolumeFuseServer:
                 if opcode == _WRITE:
                     self._send_reply(unique, self._write(self._known.inode_by_id(identity), view, thread))
                 elif opcode in (_FSYNC, _FSYNCDIR):
-                    self._sync_and_reply(unique, self._known.inode_by_id(identity), thread)
+                    (flags,) = unpack_from("=8xI", view, _IN.size)
+                    self._sync_and_reply(unique, self._known.inode_by_id(identity), thread, flags)
                 else:
                     self._dispatch_request(bytes(view[:size]))
             except OSError as error:
@@ -208,8 +210,8 @@ class VolumeFuseServer:
         sizes = found.f_bsize, found.f_namemax, found.f_frsize
         return pack("=5Q3I28x", found.f_blocks, *free, found.f_files, found.f_ffree, *sizes)
 
-    def _sync_and_reply(self, unique: int, inode: Inode, thread: int) -> None:
-        is_relayed = thread in self._relay_threads
+    def _sync_and_reply(self, unique: int, inode: Inode, thread: int, flags: int) -> None:
+        is_relayed, is_data_only = thread in self._relay_threads, bool(flags & _DATA_ONLY)
         if is_relayed and not inode.is_directory:  # it only makes the kernel send the pages of mappings
             self._send_reply(unique)
             return
@@ -222,16 +224,18 @@ class VolumeFuseServer:
             for name in delays:
                 self._faults.count_fault_hit(name)
             due = time.monotonic() + sum(delays.values())
-            self._delayed.append(_DelayedSync(due, unique, None if is_relayed else inode, frozenset(delays)))
+            self._delayed.append(
+                _DelayedSync(due, unique, None if is_relayed else inode, is_data_only, frozenset(delays))
+            )
         else:
-            self._finish_sync(unique, None if is_relayed else inode)
+            self._finish_sync(unique, None if is_relayed else inode, is_data_only=is_data_only)
 
-    def _finish_sync(self, unique: int, inode: Inode | None) -> None:
+    def _finish_sync(self, unique: int, inode: Inode | None, *, is_data_only: bool) -> None:
         try:
             if inode is None:
                 self._folder.sync_all()
             else:
-                self._folder.sync(inode)
+                self._folder.sync(inode, is_data_only=is_data_only)
         except OSError as error:
             self._send_reply(unique, error=error.errno or errno.EIO)
         else:
@@ -247,7 +251,7 @@ class VolumeFuseServer:
         if over := [sync for sync in self._delayed if sync.due <= now or sync.faults.isdisjoint(known)]:
             for sync in over:
                 self._delayed.remove(sync)
-                self._finish_sync(sync.unique, sync.inode)
+                self._finish_sync(sync.unique, sync.inode, is_data_only=sync.is_data_only)
             return False
         wait_s = min(HEAL_S, *(sync.due - now for sync in self._delayed))
         return bool(select.select([self._device], [], [], wait_s)[0])

@@ -15,20 +15,15 @@ from dataclasses import dataclass, field
 
 from ....model.ext4 import WritebackState
 from ....model.torn_files import BLOCK_BYTES, FileSizesSinceSync
+from .transaction import OWNER_FIELDS, ZEROS, Entry, Owner, Record, Transaction
 
 GARBAGE_BYTES_MAX = 4 << 20
 """The file is rewritten when it has doubled and grown by this much."""
 FILE_BYTES_MAX = 1 << 30
-ZEROS = bytes(BLOCK_BYTES)
-
-Entry = tuple[int, bytes]
-"""A directory entry: (inode of the directory, name)."""
-Owner = tuple[int, int, int]
-"""Mode, uid and gid."""
 
 _HEAD = struct.Struct("<BQQI")
 """The kind of a record, an inode, a number, and the length of the data that follow."""
-_ENTRY, _OWNER, _START = struct.Struct("<QH"), struct.Struct("<III"), struct.Struct("<q")
+_ENTRY, _START = struct.Struct("<QH"), struct.Struct("<q")
 _ORIGIN, _SIZE, _BLOCK, _EMPTIED, _SYNCED, _NAME, _NAMES_KEPT, _OWNED, _OWNERS_KEPT, _DECIDED = range(10)
 _REPLACING, _RESIZED, _FLUSHED, _UNCOMMITTED, _COMMITTED = range(10, 15)
 _FLUSH = struct.Struct("<Q?")
@@ -61,8 +56,7 @@ class UndoLog:
         self.files: dict[int, FileStateAtLastSync] = {}
         self.names: dict[Entry, int] = {}
         """The synced inode of each changed entry; 0 if it had none."""
-        self.uncommitted: dict[Entry, int] = {}
-        """The changed entries that ext4's journal has not committed yet, with the time of each change."""
+        self.transaction = Transaction()
         self.owners: dict[int, Owner] = {}
         self.replacing: tuple[Entry, int] | None = None
         """The entry and the inode of a directory that a rename is replacing right now."""
@@ -91,17 +85,22 @@ class UndoLog:
         self.files[inode] = synced = FileStateAtLastSync(size, FileSizesSinceSync(size), flushed=flushed)
         return synced
 
-    def record_journal_commit(self, inode: int = 0, flushed: WritebackState | None = None) -> None:
-        """Record an emulated commit of ext4's journal, which covers all pending directory changes.
+    def record_in_transaction(self, records: Iterable[Record]) -> None:
+        """Add records to the running transaction of ext4's journal."""
+        if added := list(records):
+            self._append_to_file(b"".join(_pack_record(*record) for record in added))
+        for record in added:
+            self.transaction.apply(record)
 
-        Pass ``inode`` and ``flushed`` to also record how much of one file ext4 would have written to disk.
-        """
-        if self.uncommitted:
-            self._append_to_file(_pack_record(_COMMITTED, 0))
-            self.uncommitted.clear()
-        if flushed is not None:
-            self._append_to_file(_encode_writeback_record(inode, flushed))
-            self.files[inode].flushed = flushed
+    def record_journal_commit(self) -> None:
+        """Record that ext4's journal has committed its running transaction."""
+        self._append_to_file(_pack_record(_COMMITTED, 0))
+        self.transaction = Transaction()
+
+    def record_writeback(self, inode: int, flushed: WritebackState) -> None:
+        """Record how much of a file ext4 would have written to the disk."""
+        self._append_to_file(_encode_writeback_record(inode, flushed))
+        self.files[inode].flushed = flushed
 
     def record_old_blocks(self, inode: int, blocks: dict[int, bytes]) -> None:
         """Record the old content of a file's blocks, given by offset, before they are overwritten."""
@@ -123,11 +122,8 @@ class UndoLog:
 
     def record_old_entry(self, entry: Entry, inode: int) -> None:
         """Record which inode a directory entry points to, before the entry's first change since a sync."""
-        (directory, name), now_ns = entry, time.monotonic_ns()
-        self._append_to_file(
-            _pack_record(_NAME, directory, inode, name) + _pack_record(_UNCOMMITTED, directory, now_ns, name)
-        )
-        self.names[entry], self.uncommitted[entry] = inode, now_ns
+        self._append_to_file(_pack_record(_NAME, entry[0], inode, entry[1]))
+        self.names[entry] = inode
 
     def record_directory_replacement(self, entry: Entry, directory: int) -> None:
         """Record that a rename is about to overwrite the existing directory at ``entry``.
@@ -149,7 +145,7 @@ class UndoLog:
 
         Call this before the first chmod or chown after a sync.
         """
-        self._append_to_file(_pack_record(_OWNED, inode, 0, _OWNER.pack(*owner)))
+        self._append_to_file(_pack_record(_OWNED, inode, 0, OWNER_FIELDS.pack(*owner)))
         self.owners[inode] = owner
 
     def mark_owners_durable(self) -> None:
@@ -163,7 +159,7 @@ class UndoLog:
         os.ftruncate(self._file, len(self._origin))
         self.files, self.names, self.owners, self.is_decided = {}, {}, {}, False
         self.replacing, self.block_bytes, self._size = None, 0, len(self._origin)
-        self.uncommitted = {}
+        self.transaction = Transaction()
 
     def compact_file(self) -> None:
         """Compact the log file: atomically replace it by a file with only the records that still apply."""
@@ -230,10 +226,9 @@ def _encode_current_state(log: UndoLog) -> Iterator[bytes]:
             yield _encode_resize_record(inode, -1, sizes.current_size)
     for (directory, name), inode in log.names.items():
         yield _pack_record(_NAME, directory, inode, name)
-    for (directory, name), changed_ns in log.uncommitted.items():
-        yield _pack_record(_UNCOMMITTED, directory, changed_ns, name)
+    yield from (_pack_record(*record) for record in log.transaction.records())
     for inode, owner in log.owners.items():
-        yield _pack_record(_OWNED, inode, 0, _OWNER.pack(*owner))
+        yield _pack_record(_OWNED, inode, 0, OWNER_FIELDS.pack(*owner))
     if log.replacing:
         (directory, name), inode = log.replacing
         yield _pack_record(_REPLACING, directory, inode, name)
@@ -257,7 +252,7 @@ def _apply_record(log: UndoLog, kind: int, inode: int, number: int, data: bytes)
     elif kind == _REPLACING:
         log.replacing = ((inode, data), number) if number else None
     elif kind == _OWNED:
-        log.owners[inode] = _OWNER.unpack(data)
+        log.owners[inode] = OWNER_FIELDS.unpack(data)
     elif kind == _OWNERS_KEPT:
         log.owners.clear()
     elif kind == _DECIDED:
@@ -269,12 +264,10 @@ def _apply_record(log: UndoLog, kind: int, inode: int, number: int, data: bytes)
 def _apply_ext4_record(log: UndoLog, kind: int, inode: int, number: int, data: bytes) -> None:
     if kind == _FLUSHED:
         log.files[inode].flushed = WritebackState(number, *_FLUSH.unpack(data))
-    elif kind == _UNCOMMITTED:
-        log.uncommitted[inode, data] = number
     elif kind == _COMMITTED:
-        log.uncommitted.clear()
-    else:
-        raise KeyError(kind)
+        log.transaction = Transaction()
+    elif kind != _UNCOMMITTED:  # version 0.5 wrote it; its changes count as committed
+        log.transaction.apply(Record(kind, inode, number, data))
 
 
 def _remember_old_block(log: UndoLog, inode: int, offset: int, block: bytes) -> None:
@@ -305,7 +298,6 @@ def _forget_directory_changes(log: UndoLog, data: bytes) -> None:
         at += _ENTRY.size + length
         entry = directory, data[at - length : at]
         del log.names[entry]
-        log.uncommitted.pop(entry, None)
 
 
 def _pack_record(kind: int, inode: int, number: int = 0, data: bytes = b"") -> bytes:

@@ -22,10 +22,20 @@ KNOWN = {
     "names keep their order": (f"{OLD}, create b, remove a", {"a=old", "b="}),
     "a rename can be lost": (f"{OLD}, rename a b", {"a=old", "b=old"}),
     "but not after 5 s": (f"{OLD}, rename a b, wait 5", {"b=old"}),
-    "a replacement is whole": (f"{OLD}, create b, write b new, rename b a", {"a=new"}),
+    "a replacement is whole": (f"{OLD}, create b, write b new, rename b a", {"a=old", "a=new"}),
     "a first version is not": ("create b, write b new, rename b a, wait 5", {"a=", "a=new"}),
-    "a rewrite can be empty": (f"{OLD}, empty a, write a new", {"a=", "a=new"}),
-    "but not after its close": (f"{OLD}, empty a, write a new, close a", {"a=new"}),
+    "a rewrite can be empty": (f"{OLD}, empty a, write a new", {"a=old", "a=", "a=new"}),
+    "but not after its close": (f"{OLD}, empty a, write a new, close a", {"a=old", "a=new"}),
+    "a rewrite is safe after 5 s": (f"{OLD}, empty a, write a new, close a, wait 5", {"a=new"}),
+    "a truncate returns to the last commit": (
+        f"{OLD}, empty a, write a new, close a, wait 5, empty a",
+        {"a=new", "a="},
+    ),
+    "so does a name": ("create a, wait 5, rename a b", {"a=", "b="}),
+    "a truncate keeps its place among the names": (f"{OLD}, create b, empty a", {"a=old", "a= b="}),
+    "a chmod commits nothing": (f"{OLD}, rename a b, chmod b 640", {"a=old", "b=old"}),
+    "nor does an fdatasync in place": (f"{OLD}, create b, put a 0 new, datasync a", {"a=new", "a=new b="}),
+    "but one of an append does": (f"{OLD}, create b, write a er, datasync a", {"a=older b="}),
     "an append": (f"{OLD}, write a er, wait 29", {"a=old", "a=old\0\0", "a=older"}),
     "old content is written back": (f"{OLD}, write a er, wait 30", {"a=older"}),
     "also that of a busy file": ("create a, write a x, wait 30, write a y", {"a=x", "a=x\0", "a=xy"}),
@@ -35,7 +45,7 @@ KNOWN = {
 def play(script: str, watched: folder.UndoableFolder, clock_ns: list[int]) -> None:
     root = watched.inodes.root
     for verb, name, *rest in map(bytes.split, script.encode().split(b",")):
-        file = watched.inodes.find(root, name)
+        file = root if name == b"." else watched.inodes.find(root, name)
         match verb:
             case b"create":
                 watched.create_entry(root, name, stat.S_IFREG | 0o600, (-1, -1), b"")
@@ -47,6 +57,12 @@ def play(script: str, watched: folder.UndoableFolder, clock_ns: list[int]) -> No
                 watched.sync(file)
             case b"empty":
                 watched.truncate_file(file, 0)
+            case b"datasync":
+                watched.sync(file, is_data_only=True)
+            case b"cut":
+                watched.truncate_file(file, int(rest[0]))
+            case b"chmod":
+                watched.set_owner(file, int(rest[0], 8), -1, -1)
             case b"close":
                 watched.journal.before_close(file.number)
             case b"remove":
@@ -116,3 +132,26 @@ def test_the_names_are_those_of_one_moment_since_the_last_sync(tmp_path: Path, m
         assert names in moments, seed
         taken_back += names != moments[-1]
     assert taken_back
+
+
+@pytest.mark.parametrize(
+    ("script", "undone"),
+    [
+        ("create b, sync b, rename b a", "the rename of b to a"),
+        ("create b, rename b a", "the replacement of a"),
+        ("create b", "the creation of b"),
+        ("remove a", "the removal of a"),
+        ("empty a", "the truncation of a"),
+        ("put a 0 new", "a write to a"),
+        ("chmod a 640", "the chmod or chown of a"),
+    ],
+)
+def test_a_power_failure_names_the_call_that_it_undid(tmp_path: Path, script: str, undone: str) -> None:
+    said = set()
+    for seed in range(4):
+        (place := tmp_path / str(seed)).mkdir()
+        with Disk(place) as disk:
+            cut = status.PowerCut("ext4", time.monotonic_ns())
+            play(f"{OLD}, {script}", folder.UndoableFolder(disk.inodes(), disk.log), [0])
+            said.update(power_failure.recover(disk.inodes(), disk.log, random.Random(seed), cut).undone)
+    assert said == {undone}
