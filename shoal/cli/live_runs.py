@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Generator, Sequence
-from contextlib import AbstractAsyncContextManager, nullcontext
+from collections.abc import AsyncIterator, Generator, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -19,14 +19,16 @@ from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.terminal import print_stderr_line
 from shoal.cluster.processes import ignored_interrupts
 from shoal.cluster.testbed.compose import project_env_var_assignments
+from shoal.cluster.testbed.folder_copies import copy_data_folders
 from shoal.cluster.testbed.play import play
+from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.report.seeds import VerdictTally
 from shoal.report.summary import format_timed_event
 from shoal.scenario.faults.chaos import depends_on_seed, generate_scenario_for_seed
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import INTERRUPTED, Result
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.scenario.validation.data_folders import has_data_folders
 from shoal.search.seeds import SeedSearch
 
 if TYPE_CHECKING:
@@ -99,15 +101,21 @@ class LiveScenarioRunner:
             starting.erase_line()
             print_stderr_line(what)
 
-        def record(cluster: str, testbed: Testbed) -> AbstractAsyncContextManager[None]:
+        @asynccontextmanager
+        async def record(cluster: str, testbed: LiveTestbed) -> AsyncIterator[None]:
             nonlocal recording
-            if not self.writer.needs_recording:
-                return nullcontext()
-            from shoal.web.runs import RunRecording, record_live_cluster  # slow to import
+            async with AsyncExitStack() as stack:
+                if self.writer.needs_recording:
+                    from shoal.web.runs import RunRecording, record_live_cluster  # slow to import
 
-            recording = RunRecording(keeps_output=self.writer.folder is not None)
-            as_played = generate_scenario_for_seed(self.scenario, seed)
-            return record_live_cluster(recording, as_played, cluster, testbed)
+                    recording = RunRecording(keeps_output=self.writer.folder is not None)
+                    as_played = generate_scenario_for_seed(self.scenario, seed)
+                    await stack.enter_async_context(
+                        record_live_cluster(recording, as_played, cluster, testbed)
+                    )
+                    if recording.keeps_output and has_data_folders(self.scenario):
+                        stack.enter_context(copy_data_folders(testbed, recording.copies))
+                yield
 
         def count(result: Result) -> None:
             self._runs.count_run(result)

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from shoal.cli.results import Report
-from shoal.report.folder import write_run_folder
+from shoal.report.data_folders import write_damaged_folders
+from shoal.report.folder import write_lines, write_run_folder
 from shoal.report.junit import junit
 from shoal.report.summary import summary
 from shoal.scenario.results.result import Result
@@ -52,6 +53,8 @@ def scenario_report(
 
     def keep(folder: Path) -> None:
         write_run_folder(folder, scenario, result, recording.printed if recording else NOT_RECORDED, again)
+        if recording and (lines := list(write_damaged_folders(folder, result, recording.copies))):
+            write_lines(folder / "data.txt", lines)
 
     shown = result
     if result.world == "live" and search is None:  # its events have just been printed as they happened

@@ -18,7 +18,7 @@ from shoal.cli.results import Report, ResultWriter
 from shoal.cli.scenario_results import scenario_report
 from shoal.cli.seed_ranges import is_seed_count
 from shoal.cli.seeds import SeedSearchRequest, iter_runs_showing_progress, search_for_failures
-from shoal.cli.terminal import set_status_line
+from shoal.cli.terminal import print_stderr_line, set_status_line
 from shoal.engines.engine import Engine
 from shoal.pools.dask_pool import dask_executor
 from shoal.report import reconvergence
@@ -32,7 +32,7 @@ from shoal.scenario.results.result import INTERRUPTED, Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of
 from shoal.scenario.validation.needs import stubbed_images
-from shoal.search.seeds import SeedSearch
+from shoal.search.seeds import SeedSearch, describe_failed_seed
 
 if TYPE_CHECKING:
     from shoal.web.runs import RunRecording
@@ -65,10 +65,12 @@ class SimulationRunner:
         if self.request is None:
             emit = None if self.writer.as_json else _print_event
             result = engine.play_scenario(scenario, self.options["seed"], emit)
+            if result.verdict.findings:  # its report comes only after the replays
+                print_stderr_line(describe_failed_seed(result))
         else:
             result = self._search_seeds(self.request)
         self._played = _PlayedFile(engine.file, scenario, result)
-        result = engine.replay_to_confirm_failure(scenario, result, has_pages=has_pages)
+        result = engine.explain_failure(scenario, result, has_pages=has_pages)
         self._played = self._played._replace(result=result)
         if self._search and result.passed and not self.writer.as_json:
             print_engine_choice(engine, scenario)
@@ -79,6 +81,8 @@ class SimulationRunner:
             self._shrink(result)
         if has_pages:
             self._recording = engine.recording_of_run(self._played.scenario, self._played.result)
+            if self.writer.folder:
+                self._recording.copies = engine.copy_damaged_folders(*self._played[1:])
 
     def report(self, *, is_interrupted: bool) -> Report:
         """Return the report of the worst run so far."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import shlex
 from abc import ABC, abstractmethod
 from collections.abc import Generator, Mapping, Sequence
@@ -13,11 +14,14 @@ from typing import TYPE_CHECKING
 from shoal.advice.suggestions import suggested_command
 from shoal.guest.choice import EngineChoice
 from shoal.guest.progress import Progress
+from shoal.report.data_folders import FolderCopy
 from shoal.scenario.faults.chaos import generate_scenario_for_seed
 from shoal.scenario.faults.fork import remove_faults_after_times
 from shoal.scenario.play.log import Emit
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.variant import FaultSelection
+from shoal.search.causes import with_cause_from_runs
 
 if TYPE_CHECKING:
     from shoal.web.runs import RunRecording
@@ -68,6 +72,33 @@ class Engine(ABC):
 
     def close(self) -> None:  # noqa: B027 - the simulator holds nothing
         """Release the resources that the engine has prepared for its runs."""
+
+    def explain_failure(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
+        """Replay a failed run, and look for the cause of its first finding in runs with fewer faults."""
+        story, status = set(result.story), self.options.progress.status
+        printed = [line for line in result.run_log if line not in story]
+        result = self.replay_to_confirm_failure(scenario, result, has_pages=has_pages)
+        if not result.verdict.findings or result.replay_differs:
+            return result
+        runs = itertools.count(1)
+
+        def play(selection: FaultSelection, other_seed: int) -> Result:
+            status(f"Looking for the cause: run {next(runs)} with fewer faults")
+            return self._play_selection(scenario, result.seed, selection, other_seed)
+
+        explained = with_cause_from_runs(result, printed, play)
+        status("")
+        return explained
+
+    def copy_damaged_folders(self, scenario: Scenario, result: Result) -> list[FolderCopy]:
+        """Replay a failed run for the data folders that its damaging crash has left, if it has any."""
+        return []
+
+    @abstractmethod
+    def _play_selection(
+        self, scenario: Scenario, seed: int, selection: FaultSelection, other_seed: int
+    ) -> Result:
+        """Play a seed with some of its faults. Each ``other_seed`` above 0 gives the run another timing."""
 
     @abstractmethod
     def play_scenario(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:

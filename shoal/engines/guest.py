@@ -15,13 +15,17 @@ from shoal.engines.engine import Engine, EngineOptions
 from shoal.guest.archives.images import ImageSources
 from shoal.guest.choice import EngineChoice
 from shoal.guest.experiment import Experiment
-from shoal.guest.shrink import GuestScenarioShrinker
+from shoal.guest.messages import Variation
+from shoal.guest.shrink import GuestScenarioShrinker, seeds_likely_to_fail_alike
+from shoal.report.data_folders import FolderCopy, period_to_copy
 from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.results import guest_run
 from shoal.scenario.results.outcomes import Claim
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variables import group_seeds_by_variable_values, variable_values_for_seed
+from shoal.scenario.schema.variant import FaultSelection
+from shoal.scenario.validation.data_folders import has_data_folders
 
 if TYPE_CHECKING:
     from shoal.web.runs import RunRecording
@@ -104,6 +108,20 @@ class GuestKernelEngine(Engine):
             return replace(result, guest=replace(result.guest, has_repeated=True), run_log=())
         result = result.with_further_outcome(Claim("replays", wanted).unchecked(difference))
         return experiment.check_failure_replays_identically(scenario, result, self.without)
+
+    def _play_selection(
+        self, scenario: Scenario, seed: int, selection: FaultSelection, other_seed: int
+    ) -> Result:
+        experiment, alike = self.prepare_experiment(scenario, seed), seeds_likely_to_fail_alike(seed)
+        return experiment.play_variation(scenario, alike[other_seed], self.without, Variation(selection))[0]
+
+    def copy_damaged_folders(self, scenario: Scenario, result: Result) -> list[FolderCopy]:
+        period = period_to_copy(result)
+        if period is None or result.replay_differs or not has_data_folders(scenario):
+            return []
+        self.options.progress.status("Playing the seed again, to copy the damaged data folders")
+        experiment = self.prepare_experiment(scenario, result.seed)
+        return experiment.play_variation(scenario, result.seed, self.without, Variation(copied=period))[1]
 
     def shrink_scenario(self, scenario: Scenario, result: Result) -> tuple[Scenario, Result] | None:
         experiment = self.prepare_experiment(scenario, result.seed)

@@ -16,6 +16,7 @@ from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.programs import all_programs
+from shoal.scenario.schema.variant import FaultSelection, with_selected_faults
 from shoal.simulator import play as simulator
 from shoal.simulator.explore import explore
 from shoal.simulator.shrink import SimulatorShrinker
@@ -50,9 +51,19 @@ class SimulatorEngine(Engine):
             result = replace(
                 result, versions=describe_versions(scenario.settings.get("python", sys.executable), folders)
             )
-        if result.verdict.findings and result.versions and not result.replay_differs:
-            result = simulator.replay_to_collect_messages(scenario, result)
         return result
+
+    def explain_failure(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
+        result = super().explain_failure(scenario, result, has_pages=has_pages)
+        if result.verdict.findings and result.versions and not result.replay_differs:
+            return simulator.replay_to_collect_messages(self.scenario_for_seed(scenario, result.seed), result)
+        return result
+
+    def _play_selection(
+        self, scenario: Scenario, seed: int, selection: FaultSelection, other_seed: int
+    ) -> Result:
+        selected = with_selected_faults(self.scenario_for_seed(scenario, seed), selection)
+        return simulator.play(selected, seed + other_seed).result
 
     def recording_of_run(self, scenario: Scenario, result: Result) -> RunRecording:
         from shoal.web.runs import replay_and_record_run  # slow to import

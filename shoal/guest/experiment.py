@@ -21,7 +21,7 @@ from shoal.cluster.testbed.refusals import check_scenario_is_playable
 from shoal.guest.archives.images import ONLY_REGISTRIES, ImageSources
 from shoal.guest.inputs import hashes_by_input_group, inputs_changed_since_run, save_run_input_hashes
 from shoal.guest.machine import GuestExitedEarly, GuestMachine
-from shoal.guest.messages import Played, Said
+from shoal.guest.messages import Play, Played, Said, Variation
 from shoal.guest.modes import why_no_fast_mode
 from shoal.guest.outcome import recording_from_guest_result, result_of
 from shoal.guest.preparation import PreparedGuestFiles
@@ -29,6 +29,7 @@ from shoal.guest.processor import advice_for_differing_replay
 from shoal.guest.progress import Progress
 from shoal.guest.snapshots import SNAPSHOTS, SnapshotKey, boot_seed_for
 from shoal.pools.process_pool import assign_cpus, play_in_seed_order, play_seeds_on_dask
+from shoal.report.data_folders import FolderCopy
 from shoal.report.difference import first_difference
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.files.load import parse
@@ -142,10 +143,10 @@ class Experiment:
 
     @contextmanager
     def _start_from_snapshot(
-        self, scenario: Scenario, seed: int, cancelled: threading.Event | None
+        self, scenario: Scenario, request: Play, cancelled: threading.Event | None
     ) -> Iterator[GuestMachine]:
-        with SNAPSHOTS.borrow_guest(self.snapshot_key_for(scenario, seed)) as machine:
-            machine.queue_play_request(self._prepared.build_play_request(scenario, (), seed), cancelled)
+        with SNAPSHOTS.borrow_guest(self.snapshot_key_for(scenario, request.seed)) as machine:
+            machine.queue_play_request(request, cancelled)
             yield machine
 
     def snapshot_key_for(self, scenario: Scenario, seed: int) -> SnapshotKey:
@@ -176,9 +177,19 @@ class Experiment:
         self, scenario: Scenario, seed: int, cancelled: threading.Event | None = None
     ) -> Result:
         """Play one seed from a snapshot of the deployed system. The result equals that of a fresh boot."""
-        return self._receive_result(
-            self._start_from_snapshot(scenario, seed, cancelled), scenario, seed, ignore_progress, ()
-        )
+        request = self._prepared.build_play_request(scenario, (), seed)
+        guest = self._start_from_snapshot(scenario, request, cancelled)
+        return self._receive_result(guest, scenario, seed, ignore_progress, ())
+
+    def play_variation(
+        self, scenario: Scenario, seed: int, without: Sequence[str], variation: Variation
+    ) -> tuple[Result, list[FolderCopy]]:
+        """Play a seed again with a variation, and return its result and its copies of data folders."""
+        request = self._prepared.build_play_request(scenario, without, seed)
+        guest = self._start_from_snapshot(scenario, structs.replace(request, variation=variation), None)
+        kept, result = self._last, self._receive_result(guest, scenario, seed, ignore_progress, without)
+        last, self._last = self._last, kept
+        return result, list(last[1].copies) if last and last is not kept else []
 
     def _receive_result(
         self,

@@ -7,7 +7,9 @@ from typing import Any
 
 import msgspec
 
+from shoal.report.data_folders import FolderCopy
 from shoal.scenario.results.result import Result
+from shoal.scenario.schema.variant import FaultSelection
 from shoal.scenario.worlds.transcript import ContainerOutput
 from shoal.web.journal import Record
 
@@ -55,12 +57,21 @@ class Deploy(Message, frozen=True):
     follows_calls: bool = False
 
 
+class Variation(msgspec.Struct, frozen=True):
+    """How a replay departs from its run. All variations have one size, so nothing changes before they act."""
+
+    faults: FaultSelection = FaultSelection()
+    copied: tuple[float, float] = (0.0, 0.0)
+    """The period in which the data folders of starting containers are copied."""
+
+
 class Play(Message, frozen=True):
     """Asks the guest to play a scenario on the cluster and containers that it has already started."""
 
     scenario: str
     without: tuple[str, ...] = ()
     seed: int = 0
+    variation: Variation = Variation()
 
 
 class Unpack(Message, frozen=True):
@@ -135,6 +146,7 @@ class Played(Message, frozen=True):
     now: float
     records: tuple[Record, ...]
     missing: tuple[MissingKernelFeature, ...] = ()
+    copies: tuple[FolderCopy, ...] = ()
 
 
 class Stopped(Message, frozen=True):

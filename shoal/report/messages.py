@@ -63,7 +63,7 @@ def diagram_columns_and_events(result: Result) -> tuple[list[str], list[DiagramE
     speakers = {row.source for row in events} | {row.target for row in events if row.arrived}
     events = [row if row.target in speakers else _replace_arrow_with_note(row) for row in events]
     begin = result.messages[0].at if result.messages else 0.0
-    end = result.failures[0].at if result.failures else result.lasted_s
+    end = result.failures[0].harm_seen_at if result.failures else result.lasted_s
     events += [DiagramEvent(line.at, f"prints: {line.what}", line.who) for line in result.printed]
     events += [DiagramEvent(step.began, step.what) for step in result.steps if begin <= step.began <= end]
     names = sorted({name for row in events for name in (row.source, row.target) if name})[:LANES_MAX]

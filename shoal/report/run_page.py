@@ -70,16 +70,15 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
 def _times_related_to_finding(finding: Finding, result: Result) -> list[tuple[float, str]]:
     """Return the points in time that help to explain a finding, as (time, label), the most useful first.
 
-    They are the first operation involved, the preceding fault, and the moment of detection.
+    They are the first operation involved, the fault that is the cause, and the moment of detection.
     """
-    moments, until = [], finding.at
+    moments = []
     doubled = duplicated_writes(finding)
     if operations := doubled or finding.operations:
         first = min(operations, key=lambda operation: operation.begin)
         moments.append((first.begin, "the first doubled write" if doubled else "the first operation in it"))
-        until = min(until, first.end) if doubled else until
-    if earlier := [fault.at for fault in result.faults if fault.matched and fault.at <= until]:
-        moments.append((max(earlier), "the fault"))
+    if guilty := [fault.at for fault in result.faults if finding.harm and fault.step in finding.harm.steps]:
+        moments.append((min(guilty), "the fault"))
     return [*moments, (finding.at, "when it was found")]
 
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 
 from shoal.judge.isolation.plain_names import readable_anomaly_name
 from shoal.judge.jepsen import TRANSACTION
-from shoal.judge.verdict import Verdict
+from shoal.judge.verdict import Harm, Verdict
 from shoal.node.chaos.durations import span
 from shoal.report import messages
 from shoal.report.traffic_table import table_lines
@@ -24,6 +24,7 @@ from shoal.scenario.schema.rules import describe_rule
 
 STORY_LINES = 15
 """Events to show before a failure."""
+FIRST_EVENTS = 5
 PRINTED_SHOWN = 5
 """Lines of each container to show before a failure."""
 ANSWERS_SHOWN = 10
@@ -275,15 +276,15 @@ def _watch_history_lines(result: Result) -> Iterator[str]:
 
 
 def _lines_before_failure(result: Result) -> Iterator[str]:
-    """Yield the events and the containers' output before the first finding."""
+    """Yield the events and the containers' output before the harm of the first finding showed."""
     first = result.verdict.findings[0]
     if result.messages:
         yield from ("", "What containers said before:", *messages.diagram_lines(result))
     else:
         since = -math.inf if first.kind in ("invariant", "crash") else -1e-6  # before 0, the swarm is formed
         events = [line for line in result.story if not line.what.startswith((FAILED, UNDECIDED))]
-        before = [line for line in events if since <= line.at <= first.at + 1e-6]
-        yield from _format_section("What happened before:", before[-STORY_LINES:])
+        before = [line for line in events if since <= line.at <= first.harm_seen_at + 1e-6]
+        yield from _format_section("What happened before:", _last_events(before, first.harm))
     if result.new_output:
         yield from _format_section("New in the logs since the first fault:", result.new_output)
     elif not result.messages:
@@ -295,6 +296,17 @@ def _lines_before_failure(result: Result) -> Iterator[str]:
         yield from _format_section(title, first.exchanges[-EXCHANGES_SHOWN:])
 
 
+def _last_events(events: list[Line], harm: Harm | None) -> list[Line]:
+    """Return the last events. If a known cause came before them, the first events of its time come first."""
+    earlier, last = events[:-STORY_LINES], events[-STORY_LINES:]
+    if harm is None or not harm.steps:
+        return last
+    first = [line for line in earlier if line.at >= harm.since - 1e-3]
+    if skipped := first[FIRST_EVENTS:]:
+        first[FIRST_EVENTS:] = [Line(at=skipped[0].at, who="", what=f"... ({len(skipped):,} more)")]
+    return first + last
+
+
 def _container_output_before_failure(result: Result) -> list[Line]:
     """Return each container's last output lines before the first finding.
 
@@ -302,7 +314,7 @@ def _container_output_before_failure(result: Result) -> list[Line]:
     """
     first = result.verdict.findings[0]
     earliest = 0.0 if first.operations else -math.inf  # start-up lines can explain a crash, but no history
-    since = min((fault.at for fault in result.faults if fault.at <= first.at), default=earliest)
+    since = min((fault.at for fault in result.faults if fault.at <= first.harm_seen_at), default=earliest)
     stated = {line for step in result.steps if step.problem for line in step.said.splitlines()}
     by_container: dict[str, list[Line]] = {}
     for line in first.printed:

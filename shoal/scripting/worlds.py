@@ -219,9 +219,7 @@ def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool
     read, choice = load_scenario_and_choose_engine(Path(scenario), guest=guest)
     if choice.is_guest:
         with closing(create_engine(Path(scenario), EngineOptions(guest=guest), choice)) as engine:
-            result = engine.replay_to_confirm_failure(
-                read, engine.play_scenario(read, seed, None), has_pages=False
-            )
+            result = engine.explain_failure(read, engine.play_scenario(read, seed, None), has_pages=False)
     else:
         result = check_failure_reproduces(read, play_simulated(read, seed).result)
     return replace(result, engine_reason=str(choice))

@@ -126,11 +126,11 @@ def check_failure_reproduces(scenario: Scenario, result: Result) -> Result:
 
 
 def replay_to_collect_messages(scenario: Scenario, result: Result) -> Result:
-    """Return a failed run's result, with the messages that containers exchanged before its first failure.
+    """Return a failed run's result, with the messages that containers exchanged before its harm showed.
 
     The run is replayed for this, because recording messages in every run would be slow.
     """
-    again = play(scenario, result.seed, until=result.failures[0].at).result
+    again = play(scenario, result.seed, until=result.failures[0].harm_seen_at).result
     return msgspec.structs.replace(result, messages=again.messages, printed=again.printed)
 
 

@@ -13,6 +13,7 @@ from shoal.node.agent import Agent
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.observe.captures import Capture
 from shoal.node.swarm.address_book import LAN
+from shoal.report.data_folders import FolderCopy
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import measures_throughput, planned_duration_of
@@ -43,6 +44,8 @@ class RunRecording:
     keeps_output: bool = False
     """Whether to read the output of a live cluster's containers at the end."""
     printed: ContainerOutput = field(default_factory=ContainerOutput)
+    copies: list[FolderCopy] = field(default_factory=list)
+    """The data folders as starting containers found them, for `--keep`."""
 
 
 def _networks_to_capture(journal: ClusterEventJournal) -> list[str]:

@@ -148,7 +148,7 @@ while True:
 
 @pytest.mark.parametrize("disk", ["strict", "ext4"])
 @pytest.mark.alone
-def test_a_finding_names_its_point_and_says_if_it_needs_the_strict_model(cluster: None, disk: str) -> None:
+def test_a_finding_says_if_it_needs_the_strict_model(cluster: None, disk: str) -> None:
     point = {"when": "after", "call": "sync", "nth": 2, "within": f"{TIMEOUT_S}s"}
     program = ["python", "-c", REPLACES_WITHOUT_SYNC]
     scenario = {
@@ -176,7 +176,7 @@ def test_a_finding_names_its_point_and_says_if_it_needs_the_strict_model(cluster
     if disk == "ext4":
         assert result.passed, result.verdict
     else:
-        assert "just after sync 2 of /data" in str(result.verdict)
+        assert "just after sync 2 of /data" in result.faults[0].what
         assert "needs the strict disk model: to see whether ext4 is affected, add `disk: ext4`" in str(
             result.verdict
         )

@@ -12,7 +12,7 @@ from pathlib import Path, PurePosixPath
 from ...errors import Failed, InvalidParameter
 from ...model.container import ContainerRecord
 from ...model.mount import DATA_LABEL, MountPoint
-from ..keeper.disk import status
+from ..keeper.disk import copies, status
 from ..keeper.disk.requests import DiskRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
 
@@ -61,6 +61,8 @@ class DataFolderFuseMounter:
                     volume := self._local_volume_directory(mount)
                 ):
                     await self._mount_despite_cancellation(keeper, volume)
+                    if copies.is_copy_wanted(self._volumes.parent):
+                        await _copy_volume(keeper, volume, f"{container.name}{mount.destination}")
 
     async def unmount(self, volume: Path) -> None:
         """Unmount the FUSE server of a volume that is being removed, if it has one."""
@@ -98,3 +100,12 @@ class DataFolderFuseMounter:
             except KeeperError as error:
                 raise Failed(str(error)) from None
             self._mounted[volume] = keeper
+
+
+async def _copy_volume(keeper: KeeperClient, volume: Path, name: str) -> None:
+    try:
+        await keeper.call_with_descriptors(
+            DiskRequestHandlers.copy_volume, (), None, volume=str(volume), name=name
+        )
+    except KeeperError as error:  # the container must start all the same
+        sys.stderr.write(f"the data folder {name} could not be copied: {error}\n")

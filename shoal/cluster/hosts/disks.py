@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import itertools
+import shutil
 import time
 from pathlib import Path
 
-from shoal.node.edge.keeper.disk import seen_calls, status
+from shoal.node.edge.keeper.disk import copies, seen_calls, status
 from shoal.node.edge.keeper.disk.crash_files import CrashPointFile
 from shoal.node.edge.keeper.disk.fault_files import DiskFault, DiskFaultInjectionFile
 from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
@@ -21,6 +22,7 @@ class HostDisks:
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
+        self._is_copying = False
         self._numbers = itertools.count()
         self._faults: dict[int, DiskFaultInjectionFile] = {}
         self._crash_points: dict[int, CrashPointFile] = {}
@@ -94,10 +96,33 @@ class HostDisks:
         """Return what a volume lost when a power failure ended a mount; None until its next mount."""
         return status.changes_lost_in_power_failure(self._volume_path(volume), mount)
 
+    def start_copying(self, from_s: float, until_s: float) -> None:
+        """Copy the data folders of the containers that start between these times from now."""
+        self.stop_copying()
+        self._is_copying, now_ns = True, time.monotonic_ns()
+        copies.request_copies(self._directory, now_ns + int(from_s * 1e9), now_ns + int(until_s * 1e9))
+
+    def take_copy(self) -> tuple[float, bytes] | None:
+        """Remove one copy of a data folder, and return its age in seconds and its ZIP file."""
+        for file in (self._directory / copies.COPIES).glob("*.zip"):
+            archive = file.read_bytes()
+            file.unlink()
+            return (time.monotonic_ns() - int(file.stem)) / 1e9, archive
+        return None
+
+    def stop_copying(self) -> None:
+        """Make no more copies of data folders, and remove those that nobody has taken."""
+        self._is_copying = False
+        (self._directory / copies.WANTED).unlink(missing_ok=True)
+        if (self._directory / copies.COPIES).exists():
+            shutil.rmtree(self._directory / copies.COPIES)
+
     def close(self) -> None:
         """Remove the crash points, which would block their volumes. Faults end by themselves."""
         for point in list(self._crash_points):
             self.remove_crash_point(point)
+        if self._is_copying:
+            self.stop_copying()
 
     def _volume_path(self, name: str) -> Path:
         return self._directory / "volumes" / name

@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner
+from shoal.cluster.testbed.folder_copies import copy_data_folders
 from shoal.cluster.testbed.images.hosts import HostImages, ImageTransferFailed
 from shoal.cluster.testbed.temporary import temporary_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
@@ -27,6 +28,7 @@ from shoal.guest.messages import (
     Deploy,
     KernelStatus,
     MissingKernelFeature,
+    Play,
     Played,
     Said,
     Stopped,
@@ -43,6 +45,7 @@ from shoal.scenario.play.deployment import DeploymentResult, deploy
 from shoal.scenario.play.prompt import DebugPrompt
 from shoal.scenario.play.timeline import TimelinePlayer
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.variant import with_selected_faults
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.web.runs import RunRecording, record_live_cluster
 
@@ -140,10 +143,13 @@ async def _deploy_and_play(
                 await testbed.follow_calls()
             deployment = await _deploy(device, testbed, deployed, project)
             gc.freeze()  # a collection would touch every page, which each branch must map again
-            scenario, seed = _receive_scenario_and_seed(device)
+            scenario, request = _receive_scenario(device)
             notes = tuple(project.multi_host_notes(scenario)) if project else ()
             whole = project.add_networks_and_client_container(scenario) if project else scenario
-            result = await TimelinePlayer(whole, testbed, seed, emit=emit, deployment=deployment).play()
+            whole = with_selected_faults(whole, request.variation.faults)
+            player = TimelinePlayer(whole, testbed, request.seed, emit=emit, deployment=deployment)
+            with copy_data_folders(testbed, recording.copies, request.variation.copied):
+                result = await player.play()
         result = replace(result, notes=(*notes, *result.notes))
         journal, status = recording.journal, stop.kernel_status()
         times = recording.origin, journal.begin, journal.now
@@ -155,6 +161,7 @@ async def _deploy_and_play(
                 *times,
                 tuple(journal.records_for_initial_page_load),
                 stop.missing_kernel_features(),
+                tuple(recording.copies),
             )
         )
         device.restore_snapshot()
@@ -179,8 +186,8 @@ async def _deploy(
     )
 
 
-def _receive_scenario_and_seed(device: GuestToHostConnection) -> tuple[Scenario, int]:
-    """Wait for the next Play request from outside the guest, and return the scenario and the seed to play.
+def _receive_scenario(device: GuestToHostConnection) -> tuple[Scenario, Play]:
+    """Wait for the next Play request from outside the guest, and return the scenario to play and the request.
 
     The scenario's random faults are already generated from the seed. Raises InvalidParameter if the request
     has an invalid value for the option --without.
@@ -188,7 +195,7 @@ def _receive_scenario_and_seed(device: GuestToHostConnection) -> tuple[Scenario,
     asked = device.snapshot_and_await_play_request()
     scenario = generate_scenario_for_seed(parse(asked.scenario), asked.seed)
     try:
-        return remove_faults_after_times(scenario, asked.without), asked.seed
+        return remove_faults_after_times(scenario, asked.without), asked
     except InvalidParameter as error:
         device.send(Unplayable(str(error)))
         device.restore_snapshot()

@@ -123,7 +123,7 @@ class ProgramObserver:
         return names - {name for name, _ in self.script.seen_ends}
 
     def add_context_to_replica_mismatch(self, finding: Finding, output: ContainerOutput) -> Finding:
-        """Add the last logged error and the last fault to a finding of the kind "replicas differ"."""
+        """Add the last logged error and the time of harm to a finding of the kind "replicas differ"."""
         if finding.kind != "replicas differ" or not finding.operations:
             return finding
         facts = self._facts_from(output)

@@ -10,7 +10,7 @@ from functools import cached_property
 from http import HTTPStatus
 from typing import Literal, NamedTuple
 
-from shoal.judge.verdict import Finding
+from shoal.judge.verdict import Finding, Harm
 from shoal.scenario.automatic import excuses
 from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.automatic.programs import hostname_of, servers_of
@@ -229,7 +229,9 @@ class TrafficCheck:
             is_certain=last.status in LASTING_STATUSES,
             is_unknown=last.is_unknown,
         )
-        return with_context(facts, finding, self._servers, key=ALLOW, since=self._broke_at)
+        # The fault that began the outage need not be the one that made it last.
+        harm = Harm(self._worked_at, last.ended, seen_at=self._broke_at, is_lasting=True)
+        return with_context(facts, finding, self._servers, key=ALLOW, harm=harm)
 
 
 def checks_of_reads(writes: TrafficCheck, operations: Sequence[OperationResult]) -> Iterator[TrafficCheck]:

@@ -159,6 +159,7 @@ def _build_effect(fault: Fault, unit: Unit, matched: int, advice: str) -> FaultE
         unit=unit,
         matched=matched,
         hits=matched,
+        is_at_crash_point=isinstance(fault.step, model.KillStep) and fault.step.point is not None,
         is_over=fault.ended is not None or isinstance(fault.step, model.LifecycleStep),
         idle="" if matched else advice,
         notes=(
@@ -193,7 +194,9 @@ def _effect_without_node_counters(fault: Fault, subject: SystemUnderTest) -> Fau
         if fault.losses == []
         else [loss.describe() for loss in fault.losses or () if not loss.idle]
     )
-    return replace(effect, notes=(*lost, *effect.notes))
+    calls = "; ".join(filter(None, (loss.undone_calls() for loss in fault.losses or ())))
+    undone = f"the power failure of {step.node or step.container} undid {calls}" if calls else ""
+    return replace(effect, notes=(*lost, *effect.notes), undone=undone)
 
 
 def _effect_from_node_counters(fault: Fault, step: FaultStep, subject: SystemUnderTest) -> FaultEffect:

@@ -60,6 +60,9 @@ class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
     """A message about targets that it cannot affect in this world."""
     notes: tuple[str, ...] = ()
     """Notes on the fault's effect, such as where it did less than its description says."""
+    is_at_crash_point: bool = False
+    undone: str = ""
+    """For a power failure: a sentence on the calls that it undid."""
     dropped_before: int = 0
     """How many faults before this one are not listed, because the run had too many."""
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import msgspec
 
-from shoal.judge.verdict import Finding
+from shoal.judge.verdict import Finding, Harm
 from shoal.node.text import without_terminal_codes
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.result import Line
@@ -26,10 +26,10 @@ _VARYING = re.compile(r"""(HTTP/\d\.\d" \d{3})|\b[0-9a-f]{8,}(?:-[0-9a-f]+)*\b|\
 
 
 def finding_with_recent_output(failure: Finding, lines: Sequence[Line]) -> Finding:
-    """Return a copy of a finding with the last lines that each container printed before the failure."""
+    """Return a copy of a finding with the last lines that each container printed before its harm showed."""
     last: dict[str, list[Line]] = {}
     for line in sorted(lines, key=lambda line: line.at):
-        if line.at <= failure.at + 0.001:  # times of lines are rounded
+        if line.at <= failure.harm_seen_at + 0.001:  # times of lines are rounded
             last.setdefault(line.who, []).append(line)
     kept = [
         msgspec.structs.replace(line, what=line.what[:LENGTH_MAX])
@@ -40,15 +40,17 @@ def finding_with_recent_output(failure: Finding, lines: Sequence[Line]) -> Findi
 
 
 def unusual_output_after_faults(
-    lines: Sequence[Line], faults: Sequence[FaultEffect], findings: Sequence[Finding]
+    lines: Sequence[Line], faults: Sequence[FaultEffect], harm: Harm
 ) -> tuple[Line, ...]:
-    """Return the unusual log lines that containers printed between the first fault and the first finding.
+    """Return the unusual log lines that containers printed in the time of harm, after the first fault.
 
     A line is unusual if its container has not printed it before, ignoring numbers and ids.
     """
-    if not faults or not findings:
+    if not faults:
         return ()
-    since, until = min(fault.at for fault in faults), min(finding.at for finding in findings) + 0.001
+    since, until = min(fault.at for fault in faults), harm.until + 0.001
+    if harm.is_lasting or harm.steps:
+        since = max(since, harm.since)
     earlier = [line for line in lines if line.at < since][-COMPARED_MAX:]
     seen = {(line.who, mask_numbers_and_ids(line.what)) for line in earlier}
     new: dict[str, list[Line]] = {}

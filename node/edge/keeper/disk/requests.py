@@ -26,7 +26,7 @@ from shoal.linux import held_syncs, syscalls
 
 from ..messages import ReplySender, error_response
 from ..programs import ContainerProcessManager
-from . import power_failure, status, sync_relay
+from . import copies, power_failure, status, sync_relay
 from .fault_files import FAULTS, DiskFaultReader
 from .folder import UndoableFolder
 from .inodes import VolumeInodeManager
@@ -67,6 +67,10 @@ class DiskRequestHandlers:
         check_fuse_device()
         self._relay = self._relay or _start_sync_relay(Path(volume).parent)
         self._programs.run_in_child(lambda: _start_fuse_server(Path(volume), self._relay), reply)
+
+    def copy_volume(self, reply: ReplySender[None], volume: str, name: str) -> None:
+        """Copy the files of a volume as evidence (copies.py)."""
+        self._programs.run_in_child(lambda: copies.copy_volume(Path(volume), name), reply)
 
     def unwatch(self, reply: ReplySender[None], volume: str) -> None:
         """Unmount the FUSE file system over a volume, which makes its server process exit."""

@@ -8,7 +8,6 @@ from tests.shoal.scenario.automatic.builders import (
     db,
     end,
     facts,
-    fault,
     kill,
     panic,
     stopped,
@@ -18,11 +17,6 @@ from tests.shoal.scenario.automatic.builders import (
 FAULTS = {
     "No fault came before it": {"a later fault": facts(kill("web", 51))},
     "No fault had touched it, or a container that it talks to": {"a stranger's fault": facts(kill("db"))},
-    'The fault before it: "kill" at 45.0 s': {
-        "a client's fault": facts(CALLS_DB._replace(caller="db", callee="web"), kill("db")),
-        "the latest": facts(CALLS_DB, fault("web", 44), fault("db"), kill("db"), fault("other", 49)),
-        "its own among simultaneous ones": facts(CALLS_DB, kill("web"), fault("db", 45.5)),
-    },
 }
 ERRORS = {
     'x. The last error of web: "ERROR a"': {

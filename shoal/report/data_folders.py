@@ -1,0 +1,67 @@
+"""Saves the data folders that a damaging crash has left, in the folder of `--keep`."""
+
+from __future__ import annotations
+
+import io
+import zipfile
+from collections.abc import Iterable, Iterator
+from pathlib import Path, PurePosixPath
+from typing import NamedTuple
+
+from shoal.masking.known import known_secrets
+from shoal.scenario.results.causes import damaging_crash_of
+from shoal.scenario.results.result import Result
+
+START_S = 5.0
+"""How long after the return of a host its containers may start."""
+BYTES_MAX = 1 << 30
+
+
+class FolderCopy(NamedTuple):
+    """A data folder as a container found it at time ``at``: a ZIP file that begins with CONTAINER/PATH/."""
+
+    at: float
+    archive: bytes
+
+
+def period_to_copy(result: Result) -> tuple[float, float] | None:
+    """Return when the containers start again after the crash that did the harm; None without such a crash."""
+    if (crash := damaging_crash_of(result)) is None:
+        return None
+    return crash.began, min(result.lasted_s, crash.ended + START_S)
+
+
+def write_damaged_folders(folder: Path, result: Result, copies: Iterable[FolderCopy]) -> Iterator[str]:
+    """Unpack the first copy of each data folder after the damaging crash, and yield lines about it."""
+    if (period := period_to_copy(result)) is None:
+        return
+    written: set[str] = set()
+    for copy in sorted(copies):
+        archive = zipfile.ZipFile(io.BytesIO(copy.archive))
+        name = archive.namelist()[0]
+        if period[0] <= copy.at <= period[1] and name not in written:
+            written.add(name)
+            yield f"data/{name} is as its container found it at {copy.at:.1f} s, before its recovery"
+            if archive.comment:
+                yield f"  it is incomplete: {archive.comment.decode(errors='replace')}"
+            (folder / "data").mkdir(0o700, exist_ok=True)
+            yield from _unpack(archive, folder / "data")
+
+
+def _unpack(archive: zipfile.ZipFile, folder: Path) -> Iterator[str]:
+    size = 0
+    for entry in archive.infolist():
+        path, size = PurePosixPath(known_secrets.mask_text(entry.filename)), size + entry.file_size
+        if path.is_absolute() or ".." in path.parts or size > BYTES_MAX:
+            yield f"  it is incomplete: {path} is too large, or lies outside the folder"
+            return
+        if entry.is_dir():
+            (folder / path).mkdir(parents=True, exist_ok=True)
+            continue
+        content = archive.read(entry).rstrip(b"\0")  # logs are often preallocated
+        masked = known_secrets.mask_bytes(content)
+        if masked != content:
+            yield f"  secrets in {path} are overwritten with asterisks"
+        with (folder / path).open("wb") as file:
+            file.write(masked)
+            file.truncate(entry.file_size)

@@ -1,0 +1,140 @@
+"""Finds the fault that has caused a failure, by playing its seed again without some faults.
+
+Leaving out any fault changes the timing of all that follows, and that alone can hide a failure. So a run that
+passes without one fault proves little. The search instead cuts off the *last* faults. Two such runs are
+identical up to the first fault that only one of them has. If that one fails and the other passes, this fault
+is the candidate.
+
+The candidate may still only have changed the timing, of a fault that was in force or of a race that needs no
+fault. Where the evidence leaves room for that, the failure must also come with the candidate alone, and must
+not come in several runs without faults. Otherwise no fault is named.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from shoal.judge.verdict import Line
+from shoal.scenario.results.causes import Suspect, describe_period, harm_of, suspects_of, with_cause
+from shoal.scenario.results.result import Result
+from shoal.scenario.schema.variant import FaultSelection
+from shoal.search.failures import signature
+
+RUNS_MAX = 14
+FAULTLESS_RUNS = 3
+AFTERMATH_S = 1.0
+"""How long after a fault's end a report looks, if the first sign of trouble came before that fault."""
+NOT_SEARCHED = ("step", "invariant", "crash")
+"""A step can expect the effect of a fault, and the other two are about Shoal's own swarm."""
+
+PlaySelection = Callable[[FaultSelection, int], Result]
+"""Plays the failed seed with some of its faults. A number above 0 asks for another seed."""
+
+
+class _NotShown(Exception):
+    """The runs do not show that one fault is the cause. The message says why."""
+
+
+class _NotDecided(Exception):
+    """A run says nothing about the cause, or the limit of runs is reached."""
+
+
+def with_cause_from_runs(result: Result, printed: Sequence[Line], play: PlaySelection) -> Result:
+    """Return a failed run's result with what further runs show about the cause of its first finding."""
+    finding, faults = result.verdict.findings[0], suspects_of(result)
+    harm = harm_of(finding)
+    if finding.kind in NOT_SEARCHED or not any(fault.began <= harm.until for fault in faults):
+        return result
+    if faults[-1].steps[-1] in FaultSelection.of(()):  # the timeline is too long to leave it out
+        return result
+    period = f"{describe_period(harm)}. " if harm.is_lasting else ""
+    try:
+        cause, proof = _CauseSearch(result, play).find()
+    except _NotDecided:
+        return result
+    except _NotShown as reason:
+        return with_cause(result, harm, None, f"{period}{reason}", printed)
+    if cause.began > harm.seen_at:
+        harm = replace(harm, seen_at=min(harm.until, cause.ended + AFTERMATH_S))
+    harm = replace(harm, since=max(harm.since, cause.began))
+    return with_cause(result, harm, cause, f"The cause: {cause}. {proof}", printed)
+
+
+class _CauseSearch:
+    def __init__(self, result: Result, play: PlaySelection) -> None:
+        self._play = play
+        self._finding, self._faults = result.verdict.findings[0], suspects_of(result)
+        self._harm = harm_of(self._finding)
+        self._check = next(check for check in result.checks if self._finding in check.verdict.findings)
+        self._runs = {(tuple(self._faults), 0): result}
+
+    def find(self) -> tuple[Suspect, str]:
+        """Return the cause, and a sentence on what shows it. Raises _NotShown and _NotDecided."""
+        harm = self._harm
+        *earlier, candidate = self._shortest_failing_prefix()
+        has_rival = any(fault.overlaps(harm) and fault.ended > candidate.began for fault in earlier)
+        fits_evidence = harm.is_lasting and candidate.overlaps(harm) and not has_rival
+        fails_alone = candidate.began <= harm.until and self._fails_alone(candidate)
+        if not (fits_evidence or fails_alone):
+            raise _NotShown("Runs with fewer faults show no single cause: try --shrink")
+        if not (candidate.steps == harm.steps and candidate.is_destructive):
+            for seed in range(FAULTLESS_RUNS):
+                self._require_pass_without_faults(seed)
+        if fails_alone:
+            return candidate, "The failure comes with this fault alone, and not if the faults stop before it"
+        return candidate, (
+            "The failure does not come if the faults stop before it. Earlier faults may have prepared it"
+        )
+
+    def _shortest_failing_prefix(self) -> list[Suspect]:
+        """Bisect for the first faults that give the failure, starting at the edges of the time of harm."""
+        faults, harm = self._faults, self._harm
+        last = max(count for count, fault in enumerate(faults, 1) if fault.began <= harm.until)
+        first = next((count for count, fault in enumerate(faults) if fault.overlaps(harm)), last - 1)
+        passes, fails = -1, len(faults)
+        while fails - passes > 1:
+            guesses = (first, first + 1, last, (passes + fails) // 2)
+            count = next(guess for guess in guesses if passes < guess < fails)
+            if self._fails_with(faults[:count]):
+                fails = count
+            else:
+                passes = count
+        if not fails:
+            self._require_pass_without_faults(0)
+        if not self._holds_with(faults[:passes]):
+            if faults[passes].steps == harm.steps:
+                raise _NotDecided
+            raise _NotShown("A run with fewer faults had other trouble, so the cause is not known")
+        return faults[:fails]
+
+    def _fails_alone(self, fault: Suspect) -> bool:
+        if not self._fails_with([fault]):
+            return False
+        # A role or a random crash point can make it another fault.
+        acted = [effect for other in suspects_of(self._run_with([fault], 0)) for effect in other.effects]
+        return [effect.what for effect in acted] == [effect.what for effect in fault.effects]
+
+    def _require_pass_without_faults(self, seed: int) -> None:
+        if self._fails_with([], seed):
+            raise _NotShown("This failure also comes without any fault")
+
+    def _fails_with(self, faults: Sequence[Suspect], seed: int = 0) -> bool:
+        findings = self._run_with(faults, seed).verdict.findings
+        return signature(self._finding) in map(signature, findings)
+
+    def _holds_with(self, faults: Sequence[Suspect]) -> bool:
+        """Return whether the violated check holds. A run that could not make it clears no fault."""
+        run, wanted = self._run_with(faults, 0), (self._check.check, self._check.subject, "held")
+        return run.passed or any((check.check, check.subject, check.state) == wanted for check in run.checks)
+
+    def _run_with(self, faults: Sequence[Suspect], seed: int) -> Result:
+        key = tuple(faults), seed
+        if key not in self._runs:
+            if len(self._runs) > RUNS_MAX:
+                raise _NotShown(f"{RUNS_MAX} runs with fewer faults have not shown the cause")
+            kept = {step for fault in faults for step in fault.steps}
+            if faults:  # the steps before the first change stay, also if they were refused
+                kept.update(range(min(fault.steps[0] for fault in self._faults if fault not in faults)))
+            self._runs[key] = self._play(FaultSelection.of(kept), seed)
+        return self._runs[key]
