@@ -17,6 +17,7 @@ from .api.app import EngineApiApp
 from .api.backend import EngineApiBackend
 from .api.container_socket import RestrictedEngineApi
 from .builder.builder import ImageBuilder
+from .chaos.changes import IdlePause
 from .chaos.clock import FaultyClock
 from .chaos.container_ports import ContainerFaultInterceptor
 from .chaos.control import FaultyControlChannel
@@ -349,6 +350,7 @@ class Agent:
             self.telemetry,
             self.calls,
             self._report_task_failure,
+            IdlePause(self.faults, deps.clock, self.config.idle_pause_s).wait,
         )
         self.swarm, self.services, self.formation = mode.swarm, mode.services, mode.formation
         self.swarm_warnings = mode.warnings

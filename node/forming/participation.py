@@ -56,6 +56,8 @@ class SwarmBackgroundWorkRunner:
     rng: random.Random
     failed: Callable[[str, BaseException], None]
     """Called with (task name, exception) when a task crashes."""
+    idle_pause: Callable[[], Awaitable[None]]
+    """Waits before each round of probes, if the node saves CPU time."""
     _following: TaskScope | None = None
     _tasks: TaskScope | None = None
 
@@ -92,7 +94,7 @@ class SwarmBackgroundWorkRunner:
         tasks.start_with_restarts(
             partial(membership.renew_lease, lease_s, clock, self.telemetry), "lease", clock
         )
-        tasks.start(membership.probe_other_members(clock, self.rng), "probes")
+        tasks.start(membership.probe_other_members(clock, self.rng, self.idle_pause), "probes")
 
     async def leave_swarm(self, disconnect_containers: Callable[[], Awaitable[None]]) -> None:
         """Leave the swarm: remove this node's endpoints, then end its membership and clear the cache."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
 from shoal.kvstore.optional import OptionalStore
@@ -61,6 +61,7 @@ class SwarmComponents:
     calls: ControlRpcTransport
     failed: Callable[[str, BaseException], None]
     """Called with (task name, exception) when a task crashes."""
+    idle_pause: Callable[[], Awaitable[None]]
     swarm: Swarm = field(init=False)
     services: SwarmServiceComponents = field(init=False)
     formation: SwarmLifecycle = field(init=False)
@@ -100,6 +101,7 @@ class SwarmComponents:
             self.telemetry,
             rng,
             self.failed,
+            self.idle_pause,
         )
         self.formation = SwarmLifecycle(
             config,

@@ -189,7 +189,7 @@ class Capture:
         self._stale_at = -math.inf
         self._wall_offset_s = 0.0
         self.on_frame: Callable[[], None] = lambda: None
-        """Called when a frame enters the empty buffer."""
+        """Called when a frame enters the empty buffer, or misses a filter that may be out of date."""
         self.refresh_filter()
         self._room = PASSIVE_WAITING_MAX if wanted.passive else FRAMES_WAITING_MAX
         takes_all = not (wanted.container or wanted.network or wanted.expression or wanted.drops_only)
@@ -201,6 +201,8 @@ class Capture:
     def _buffer_frame_if_matching(self, at: float, point: hop.ObservationPoint, frame: bytes) -> None:
         if self._matches_filter(point, frame):
             self._buffer_frame(at, point, frame)
+        elif at >= self._stale_at:
+            self.on_frame()
 
     def _buffer_frame(self, at: float, point: hop.ObservationPoint, frame: bytes) -> None:
         """Append a frame to the capture buffer or, if that is full, count it as missed. Never blocks."""

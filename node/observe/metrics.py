@@ -107,11 +107,11 @@ class DropCountIncreaseDetector:
 
 
 async def report_growing_drop_counters(
-    read: Callable[[], NodeMetrics], clock: Clock, telemetry: Telemetry
+    read: Callable[[], NodeMetrics], clock: Clock, telemetry: Telemetry, idle_pause_s: float
 ) -> None:
     """Poll the metrics forever, and emit an event when a drop counter increases after a quiet period."""
     comparison = DropCountIncreaseDetector(read())
     while True:
-        await clock.sleep(LOOK_S)
+        await clock.sleep(max(LOOK_S, idle_pause_s))
         for event, fields in comparison.detect_increases(read()):
             telemetry.emit(event, **fields)

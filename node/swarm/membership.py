@@ -10,6 +10,7 @@ node, but it keeps its endpoints and addresses.
 from __future__ import annotations
 
 import random
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 import msgspec
@@ -93,7 +94,6 @@ class Membership:
         self.lease = 0
         """The lease under which this node is a member; 0 if it has none."""
         self._lease_s = 0.0
-        self._probe_interval_s = max(PROBE_INTERVAL_S, config.idle_pause_s)
         cache.listeners.append(self._on_changes)
 
     def reset_for_new_swarm(self, record: NodeRecord, started: str, data_port: int = 0) -> None:
@@ -246,10 +246,13 @@ class Membership:
             elif type(after) is NodeRecord and after.name == self.me.name:
                 self.record = after
 
-    async def probe_other_members(self, clock: Clock, rng: random.Random) -> None:
+    async def probe_other_members(
+        self, clock: Clock, rng: random.Random, idle_pause: Callable[[], Awaitable[None]]
+    ) -> None:
         """Periodically probe a few random members, and announce new revisions to them, until cancelled."""
         while True:
-            await clock.sleep(self._probe_interval_s)
+            await idle_pause()
+            await clock.sleep(PROBE_INTERVAL_S)
             for other in self._choose_members_to_probe(rng):
                 health = self.health.setdefault(other.name, MemberHealth())
                 try:

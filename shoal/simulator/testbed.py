@@ -87,8 +87,8 @@ class SimulatedTestbed(WorldListener):
         """The containers' output. A node's own logs can have a skewed clock, and go down with the node."""
         world.listeners.append(self)
 
-    def is_unchanged(self, node: str, for_s: float) -> bool:
-        return False
+    async def wait_for_change(self, node: str, polled_ago_s: float) -> None:
+        return
 
     def start_scenario_clock(self) -> None:
         self._start = self._world.clock.now()

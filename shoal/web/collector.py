@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import math
 import time
-from collections.abc import Callable, Collection, Coroutine, Hashable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Coroutine, Hashable, Mapping, Sequence
 from functools import partial
 
 from shoal.cluster.connections import connect_node
@@ -46,15 +45,16 @@ class ClusterPoller:
         watched: Callable[[], Collection[str]],
         *,
         is_passive: bool = False,
-        is_unchanged: Callable[[str, float], bool] = lambda _node, _for_s: False,
+        wait_for_change: Callable[[str, float], Awaitable[None]] | None = None,
     ) -> None:
         """Prepare to poll the cluster ``name``, and to record its activity in ``journal``.
 
         The callback ``watched`` returns the networks whose packets should be captured. With ``is_passive``,
-        traffic on the fast path is only counted, not diverted for capture. A node's poll is skipped if
-        ``is_unchanged(node_name, seconds_since_last_poll)`` returns True. Raises ClusterError.
+        traffic on the fast path is only counted, not diverted for capture. A node's next poll waits for
+        ``wait_for_change(node_name, seconds_since_last_poll)``. Raises ClusterError.
         """
-        self._is_passive, self._is_unchanged = is_passive, is_unchanged
+        self._is_passive, self._wait_for_change = is_passive, wait_for_change
+        self._has_news = asyncio.Event()
         self.cluster = require_running_cluster(name)
         self._journal, self._watched = journal, watched
         self._recorder = NodeStateRecorder(journal)
@@ -80,7 +80,10 @@ class ClusterPoller:
                 self._reconcile_tasks(self._desired_polling_tasks())
                 for walks in self._walks.values():
                     walks.record_completed_paths(time.monotonic())
+                self._has_news.clear()
                 await asyncio.sleep(TICK_S)
+                if self._wait_for_change and not any(walks.has_open_paths for walks in self._walks.values()):
+                    await self._has_news.wait()
         finally:
             tasks, self._tasks = self._tasks.values(), {}
             for task in tasks:
@@ -132,12 +135,15 @@ class ClusterPoller:
     async def _poll_node(self, entry: NodeEntry) -> None:
         node = entry.config.name
         async with connect_node(entry.config, ANSWER_S) as client:
-            asked_at = -math.inf
             while True:
-                if not self._is_unchanged(node, time.monotonic() - asked_at):
-                    asked_at = time.monotonic()
-                    self._record_response(node, await self._query_node(entry, client))
+                asked_at = time.monotonic()
+                answer = await self._query_node(entry, client)
+                self._advance_clock()
+                self._record_response(node, answer)
+                self._has_news.set()
                 await asyncio.sleep(POLL_S if len(self.cluster.nodes) < MANY else POLL_MANY_S)
+                if self._wait_for_change:
+                    await self._wait_for_change(node, time.monotonic() - asked_at)
 
     async def _query_node(self, entry: NodeEntry, client: NodeClient) -> _Answer:
         if not entry.is_alive:
@@ -192,7 +198,10 @@ class ClusterPoller:
                         async for caught, _ in answers:
                             offset_s = caught.wall_offset_s if self.cluster.is_remote else offset_s
                             walks.add_captured_frames(config.name, caught, offset_s, time.monotonic())
+                            self._has_news.set()
                 await asyncio.sleep(POLL_MANY_S)
+                if self._wait_for_change:
+                    await self._wait_for_change(config.name, POLL_MANY_S)
 
     async def _poll_swarm_members(self) -> None:
         while True:

@@ -139,7 +139,7 @@ async def record_live_cluster(
         journal,
         lambda: _networks_to_capture(journal) if captures else (),
         is_passive=True,
-        is_unchanged=testbed.is_unchanged,
+        wait_for_change=testbed.wait_for_change if testbed.avoids_polling else None,
     )
     collecting = asyncio.create_task(collector.run())
     try:

@@ -91,6 +91,11 @@ class PacketPathRecorder:
             if len(self._open[frame].hops) < HOPS_MAX or is_sent:
                 self._open[frame].hops.append(_Hop(at + offset_s, node, point))
 
+    @property
+    def has_open_paths(self) -> bool:
+        """Whether a frame still waits for ``record_completed_paths``."""
+        return bool(self._open)
+
     def record_completed_paths(self, now: float) -> None:
         """Record the path of each captured frame for the live page, once no further hops are expected."""
         for frame, walk in list(self._open.items()):

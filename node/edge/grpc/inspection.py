@@ -21,7 +21,7 @@ from ...interfaces import Clock, Telemetry
 from ...model.capture import CaptureFilter
 from ...model.overview import Overview
 from ...model.status import CheckerState, DropCount
-from ...observe.captures import FRESH_S, Capture, PacketCaptureManager
+from ...observe.captures import Capture, PacketCaptureManager
 from ...observe.status import NodeStatusReader
 from ...rpc.v1 import inspection_pb2 as rpc
 from ...rpc.v1 import log_pb2
@@ -41,6 +41,8 @@ CAPTURE_PAUSE_S = 0.05
 SILENT_PAUSES_MAX = 2
 """An idle capture sends an empty response after this many pauses, to confirm that no frames came.
 A passive one stays silent."""
+PASSIVE_IDLE_S = 15.0
+"""How long a passive capture sleeps while its node forwards no frame."""
 FAST_PATH_S = 1.0
 """How long a capture waits for the fast path to stop bypassing it. Clients wait at least 2 s."""
 BYPASSED = "the kernel still forwards packets past this capture, because the machine is overloaded: try again"
@@ -145,15 +147,15 @@ class InspectionService:
 
 
 async def _wait_for_frame(capture: Capture) -> None:
-    """Wait until a packet capture has a frame to report, or until a short timeout.
+    """Wait until a packet capture has a frame to report, or until a timeout.
 
-    The timeout lets an idle capture refresh its list of networks and containers.
+    The timeout lets an idle capture report new interfaces and faults.
     """
     if not capture.has_unread_frames:
         has_frame = asyncio.Event()
         capture.on_frame = has_frame.set
         with suppress(TimeoutError):
-            async with asyncio.timeout(FRESH_S - CAPTURE_PAUSE_S):
+            async with asyncio.timeout(PASSIVE_IDLE_S):
                 await has_frame.wait()
 
 

@@ -6,6 +6,7 @@ In the code, a "watched" volume is a volume that has such a FUSE mount.
 from __future__ import annotations
 
 import asyncio
+import socket
 import sys
 from pathlib import Path, PurePosixPath
 
@@ -13,7 +14,7 @@ from ...errors import Failed, InvalidParameter
 from ...model.container import ContainerRecord
 from ...model.mount import DATA_LABEL, MountPoint
 from ..keeper.disk import copies, status
-from ..keeper.disk.requests import DiskRequestHandlers
+from ..keeper.disk.requests import MOUNTED, DiskRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
 
 WATCHED_MAX = 64
@@ -96,7 +97,7 @@ class DataFolderFuseMounter:
             if sum(owner is keeper for owner in self._mounted.values()) >= WATCHED_MAX:
                 raise Failed(f"a host watches at most {WATCHED_MAX} data folders: remove some volumes first")
             try:
-                await keeper.call_with_descriptors(DiskRequestHandlers.watch, (), None, volume=str(volume))
+                await watch_volume(keeper, volume)
             except KeeperError as error:
                 raise Failed(str(error)) from None
             self._mounted[volume] = keeper
@@ -109,3 +110,18 @@ async def _copy_volume(keeper: KeeperClient, volume: Path, name: str) -> None:
         )
     except KeeperError as error:  # the container must start all the same
         sys.stderr.write(f"the data folder {name} could not be copied: {error}\n")
+
+
+async def watch_volume(keeper: KeeperClient, volume: Path) -> None:
+    """Have the keeper mount a FUSE server over a volume, and wait until it has. Raises KeeperError."""
+    ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+    with ours:
+        with theirs:
+            await keeper.call_with_descriptors(
+                DiskRequestHandlers.watch, [theirs.fileno()], None, volume=str(volume)
+            )
+        ours.setblocking(False)
+        answer = await asyncio.get_running_loop().sock_recv(ours, 4096)
+    if answer != MOUNTED:
+        reason = answer.decode(errors="replace") or "its server has ended: see keeper.log"
+        raise KeeperError(f"the volume {volume.name} cannot be watched: {reason}")

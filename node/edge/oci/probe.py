@@ -14,9 +14,9 @@ from ...runtime import catalogue
 from ...runtime.console import Console
 from ...runtime.runtime import Limit, ProgramSpec
 from ..clock import SystemClock
-from ..keeper.disk.requests import DiskRequestHandlers
 from ..keeper.mounts import MountRequestHandlers, MountSource
 from ..keeper_client.connection import KeeperError
+from .disks import watch_volume
 from .runtime import CrunRuntime
 
 IDENTITY = "0" * 64
@@ -51,7 +51,7 @@ async def check_data_folder_support(directory: Path, cache: Path) -> None:
     source = MountSource(path=path, subpath="", follows_links=True, creates=True, tmpfs=None, fills_from="")
     try:
         keeper = await runtime.get_or_start_keeper()
-        await keeper.run_request(DiskRequestHandlers.watch, volume=str(volume))
+        await watch_volume(keeper, volume)
         await keeper.run_request(
             MountRequestHandlers.prepare_sources, str(directory), [source], is_limited=False
         )

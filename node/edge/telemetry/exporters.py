@@ -52,7 +52,9 @@ class TelemetryExporter:
             )
 
         agent.tasks.start(
-            metrics.report_growing_drop_counters(agent.metrics.read, agent.deps.clock, agent.telemetry),
+            metrics.report_growing_drop_counters(
+                agent.metrics.read, agent.deps.clock, agent.telemetry, agent.config.idle_pause_s
+            ),
             "watch",
         )
         config = agent.config

@@ -77,7 +77,7 @@ def etcd_command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMe
     because all members are local, and because etcd's minimum lease TTL is one and a half election timeouts.
     """
     heartbeat_ms, election_ms = (20, 100) if len(cluster) == 1 else (50, 250)
-    if len(cluster) == 1 and (member.saves_cpu or is_guest_kernel()):  # a guest's timer ticks are costly
+    if len(cluster) == 1 and member.saves_cpu:
         heartbeat_ms, election_ms = 125, 625
     client_url = f"{member.url_scheme}://{member.client_endpoint}"
     settings = {
@@ -102,6 +102,9 @@ def etcd_command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMe
         "host-whitelist": member.address,
         **_tls_flags(member),
     }
+    if len(cluster) == 1 and is_guest_kernel():  # its timer ticks are costly
+        # The leases of supervised nodes are long, and a commit of the backend only shortens a recovery.
+        settings |= {"heartbeat-interval": "500", "election-timeout": "2500", "backend-batch-interval": "10s"}
     return [str(binary), *(f"--{name}={value}" for name, value in settings.items())]
 
 

@@ -16,7 +16,7 @@ from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectR
 from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
 from shoal.cluster.testbed.images.wanted import wanted_images
 from shoal.cluster.testbed.interrupts import run_until_interrupt
-from shoal.cluster.testbed.temporary import temporary_cluster
+from shoal.cluster.testbed.temporary import IDLE_PAUSE_S, temporary_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.cluster.testbed.tests_service import start_with_tests_service
 from shoal.scenario.compose.names import CLIENT, NAME
@@ -31,9 +31,6 @@ from shoal.scenario.results.experiments import TESTS
 from shoal.scenario.worlds.call_log import CallLog
 from shoal.scenario.worlds.testbed import StepFailed, Unsupported
 
-IDLE_PAUSE_S = 15
-"""The interval of the cluster's own routine work. Most of a run is spent waiting."""
-
 
 def run_experiments_on_live_cluster(
     planner: FaultExperimentRunner,
@@ -46,10 +43,7 @@ def run_experiments_on_live_cluster(
 
     Return the notes on where the images come from. Raises Unsupported, ClusterError and KeyboardInterrupt.
     """
-    settings = {"idle_pause_s": str(IDLE_PAUSE_S)} | planner.scenario.settings
-    with temporary_cluster(
-        replace(planner.scenario, settings=settings), progress, planner.project.model
-    ) as cluster:
+    with temporary_cluster(planner.scenario, progress, planner.project.model, saves_cpu=True) as cluster:
         wanted = wanted_images(planner.scenario, planner.project)
         images = ImageSupplier(wanted, hosts_of_cluster(cluster), output.log, local_images=local_images)
         images.prepare()

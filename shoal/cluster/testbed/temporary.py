@@ -13,6 +13,9 @@ from shoal.scenario.compose.networks import address_pool_settings
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.model import Scenario
 
+IDLE_PAUSE_S = 15
+"""The interval of the routine work of a cluster that saves CPU time."""
+
 
 @contextmanager
 def temporary_cluster(
@@ -20,13 +23,16 @@ def temporary_cluster(
     progress: lifecycle.Progress,
     model: Mapping[str, Any] | None = None,
     etcd_members: int = 0,
+    *,
+    saves_cpu: bool = False,
 ) -> Iterator[str]:
     """Start a temporary live cluster configured for the scenario, yield its name, and stop it afterwards."""
     name = reserve_temporary_cluster_name("play")
+    pause = {"idle_pause_s": str(IDLE_PAUSE_S)} if saves_cpu else {}
     options = ClusterOptions(
         name=name,
         nodes=scenario.nodes,
-        settings=address_pool_settings(model or {}) | scenario.settings,
+        settings=address_pool_settings(model or {}) | pause | scenario.settings,
         etcd_members=etcd_members or required_etcd_member_count(scenario),
         temporary=True,
         broker="",  # nobody subscribes to it, and it takes a second of processor time to start

@@ -143,8 +143,8 @@ class LiveTestbed:
             changed = f"the cluster is not as it was before: {problems[0]}"
             raise ClusterError(self.crash_logs.full_disk or changed)
 
-    def is_unchanged(self, node: str, for_s: float) -> bool:
-        return False
+    async def wait_for_change(self, node: str, polled_ago_s: float) -> None:
+        return
 
     def start_scenario_clock(self) -> None:
         self._start = time.monotonic()

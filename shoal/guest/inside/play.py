@@ -116,7 +116,10 @@ def play(device: GuestToHostConnection, asked: Deploy) -> None:
     try:
         scenario = parse(asked.scenario)
         install_image_layers()
-        with temporary_cluster(scenario, lambda _: None, asked.model, asked.etcd_members) as name:
+        saves_cpu = asked.etcd_members == 1  # only their routine calls tell nodes that a member is lost
+        with temporary_cluster(
+            scenario, lambda _: None, asked.model, asked.etcd_members, saves_cpu=saves_cpu
+        ) as name:
             asyncio.run(_deploy_and_play(device, asked, scenario, name))
     except (Unsupported, ImageTransferFailed, ClusterError, ConfigError, NodeError) as error:
         device.send(Unplayable(str(error)))

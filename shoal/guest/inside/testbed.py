@@ -1,7 +1,7 @@
 """The testbed for the cluster inside a guest. It follows the nodes' Docker events to avoid polling.
 
 A request to a node costs hundreds of system calls, while the user's servers mostly sleep. So a node's state
-is read only after a container or a fault has changed there, and otherwise every two seconds.
+is read only after a container or a fault has changed there, and otherwise ever more rarely.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ import asyncio
 import json
 import math
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 from urllib.parse import quote
@@ -17,8 +18,8 @@ from urllib.parse import quote
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.chaos.faults import FaultInjectionRequest
 
-QUIET_S_MAX = 2.0
-"""The longest time between polls of a node. Its counters and its store view change without any event."""
+QUIET_S_MIN, QUIET_S_MAX = 2.0, 15.0
+"""The time between polls of a quiet node. Its counters and its store view change without any event."""
 AFTERMATH_S = 0.05
 """How long after an event its effects may show, as the state "restarting" does after "die"."""
 RETRY_S = 0.5
@@ -33,10 +34,24 @@ class _NodeEventWatcher:
         self._socket_path = socket_path
         self.changed_at = math.inf
         """The monotonic time of the last change; infinity while no events can arrive."""
+        self._changed = asyncio.Event()
         self.task = asyncio.create_task(self._follow_events())
 
     def update_last_change_time(self) -> None:
-        self.changed_at = max(self.changed_at, time.monotonic())
+        self._record_change(max(self.changed_at, time.monotonic()))
+
+    def _record_change(self, at: float) -> None:
+        self.changed_at = at
+        self._changed.set()
+        self._changed.clear()
+
+    async def wait_for_change(self, polled_at: float) -> None:
+        """Wait for a change after a poll, but only about as long as the node had been quiet before it."""
+        if (quiet_s := polled_at - self.changed_at) > AFTERMATH_S:
+            with suppress(TimeoutError):
+                async with asyncio.timeout_at(polled_at + min(max(QUIET_S_MIN, quiet_s), QUIET_S_MAX)):
+                    await self._changed.wait()
+                await asyncio.sleep(2 * AFTERMATH_S)  # one poll then has all its effects
 
     async def _follow_events(self) -> None:
         while True:
@@ -50,9 +65,9 @@ class _NodeEventWatcher:
             request = f"GET /events?filters={_FILTERS} HTTP/1.1\r\nHost: docker\r\nConnection: close\r\n\r\n"
             writer.write(request.encode())
             while await reader.read(1 << 16):
-                self.changed_at = time.monotonic()
+                self._record_change(time.monotonic())
         finally:
-            self.changed_at = math.inf
+            self._record_change(math.inf)
             writer.close()
 
 
@@ -69,10 +84,14 @@ class GuestTestbed(LiveTestbed):
         super().__init__(name, observes=observes, is_new=True, times_output=times_output)
         self._events = {node: _NodeEventWatcher(config.socket_path) for node, config in self.configs.items()}
 
-    def is_unchanged(self, node: str, for_s: float) -> bool:
-        if for_s >= QUIET_S_MAX or node not in dict(self.reachable_node_clients()):
-            return False
-        return time.monotonic() - for_s > self._events[node].changed_at + AFTERMATH_S
+    async def wait_for_change(self, node: str, polled_ago_s: float) -> None:
+        if node in dict(self.reachable_node_clients()):
+            await self._events[node].wait_for_change(time.monotonic() - polled_ago_s)
+
+    async def freeze_nodes_simultaneously(self, nodes: Sequence[str]) -> None:
+        await super().freeze_nodes_simultaneously(nodes)
+        for events in self._events.values():
+            events.update_last_change_time()
 
     async def start(self, node: str) -> None:
         self._events[node].task.cancel()  # an open stream would delay the node's shutdown

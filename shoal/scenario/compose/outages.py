@@ -85,9 +85,9 @@ class ContainerOutageRecorder:
         asked_at = testbed.now()
         while True:
             await testbed.sleep_until(testbed.now() + POLL_S)
-            if not testbed.is_unchanged(node, testbed.now() - asked_at):
-                asked_at = testbed.now()
-                await self._poll_host(node)
+            await testbed.wait_for_change(node, testbed.now() - asked_at)
+            asked_at = testbed.now()
+            await self._poll_host(node)
 
     async def _poll_host(self, node: str) -> None:
         asking = asyncio.ensure_future(self._testbed.request(node, "GET", "/containers/json?all=1"))

@@ -18,7 +18,9 @@ from shoal.scenario.worlds.testbed import Testbed
 
 INTERVAL_S = 0.5
 """The interval between periodic snapshots."""
-SPARSE_INTERVAL_S = 3.0
+PROBLEM_INTERVAL_S_MAX = 3.0
+"""The longest interval while an invariant has a problem."""
+SPARSE_INTERVAL_S = 15.0
 """The snapshot interval in worlds where snapshots take CPU time from the user's programs."""
 NODES_PER_INTERVAL = 10
 """With more nodes, the interval is longer, because a snapshot takes more work."""
@@ -79,7 +81,7 @@ class InvariantRunner:
         while True:
             # Rare snapshots could take several short problems for one that outlasts its grace period.
             if any(invariant.has_problems for invariant in self.invariants):
-                base_s = min(every_s, SPARSE_INTERVAL_S)
+                base_s = min(every_s, PROBLEM_INTERVAL_S_MAX)
             else:
                 base_s = SPARSE_INTERVAL_S if is_sparse() else every_s
             self._interval_s = base_s * max(1, len(testbed.node_names()) // NODES_PER_INTERVAL)

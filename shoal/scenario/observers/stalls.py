@@ -19,6 +19,8 @@ from shoal.scenario.worlds.testbed import Outcome, Testbed
 TICK_S = 0.25
 SPARSE_TICK_S = 1.0
 """The interval between pings in the guest kernel, where a busy machine cannot stall a host."""
+SPARSE_PAUSE_S = 9.0
+"""The further pause there after all hosts have answered."""
 STALL_TICKS = 3
 """A host that has not answered for so many ticks stalls. That finds each stall of one second."""
 FAULT_S = 3.0
@@ -83,6 +85,8 @@ class StallDetector:
             due, self._away_s = self._testbed.now() + self._tick_s, 0.0
             await self._testbed.sleep_until(due)
             self._check_for_stalls(self._testbed.now() - due - self._away_s)
+            if self._testbed.avoids_polling and not (self._pings or any(self._silent.values())):
+                await self._testbed.sleep_until(due + SPARSE_PAUSE_S)
 
     def record_time_away(self, seconds: float) -> None:
         """Record that a script has spent this time in its own code, so that it is not taken for a stall."""

@@ -238,8 +238,8 @@ class Testbed(HostController, Protocol):
     avoids_polling: bool
     """Whether requests to hosts are expensive, as in the guest kernel, so that observers should send few."""
 
-    def is_unchanged(self, node: str, for_s: float) -> bool:
-        """Return True if a node's containers and faults are known to be unchanged for ``for_s`` seconds."""
+    async def wait_for_change(self, node: str, polled_ago_s: float) -> None:
+        """Wait while a node's containers and faults are known to be the same as at the last poll."""
 
     def start_scenario_clock(self) -> None:
         """Start the scenario's clock at 0. This is called once its networks and containers exist."""

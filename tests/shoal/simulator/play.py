@@ -22,12 +22,12 @@ def play(
     nodes: int = 3,
     seed: int = 1,
     swarm: bool = True,
-    lan_hairpin: bool = False,
+    **settings: object,
 ) -> World:
     """Run a scenario in a simulated world, and return this world, so that its log can be read."""
 
     async def main() -> World:
-        world = World(seed, nodes, swarm=swarm, settings={"lan_hairpin": lan_hairpin})
+        world = World(seed, nodes, swarm=swarm, settings={"lan_hairpin": False, **settings})
         world.plugins = SimulatedPlugins(world.clock)
         async with world:
             await settle(world)

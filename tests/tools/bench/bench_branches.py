@@ -17,7 +17,8 @@ from shoal.guest.machine import GuestMachine
 from shoal.guest.messages import Play
 from shoal.scenario.worlds.testbed import Unsupported
 from tests.tools.bench import cpu
-from tests.tools.bench.figures import RATE_MIN, Benchmark, Row, Section, Ways
+from tests.tools.bench.bench_try import EARLIER
+from tests.tools.bench.figures import COST_MAX, RATE_MIN, Benchmark, Row, Section, Ways
 from tests.tools.bench.versions import CHECKOUT, HERE, RELEASE, prepare
 
 FIRST_SEED, BRANCHES, EMPTY_BRANCHES = 16, 4, 5
@@ -98,6 +99,16 @@ def empty_branches() -> Iterator[Ways]:
                 }
 
 
+@contextmanager
+def own_costs() -> Iterator[Ways]:
+    """What Shoal's own cluster costs in the guest, against 0.5.0."""
+    prepare(EARLIER)
+    versions = {"checkout": CHECKOUT, "earlier": EARLIER}
+    for version in versions.values():
+        version.build_guest_kernel()
+    yield {name: partial(version.script, "script_guest_costs.py") for name, version in versions.items()}
+
+
 SECTION = Section(
     "Searches in the guest kernel",
     """
@@ -106,7 +117,8 @@ This version of Shoal starts each run from a [snapshot](guest-kernel.md#snapshot
 branch. The baseline is the earlier release, which boots the guest kernel for every run. An empty branch
 restores the
 snapshot, reads a scenario and ends; its baseline is a run of this version that boots the kernel. The first
-time you run these benchmarks, they build the guest kernels of both versions.
+time you run these benchmarks, they build the guest kernels of both versions. The rows against 0.5.0 have
+containers that only sleep, and give what a branch costs more with 60 further seconds, or with ten kills.
 """,
     (
         Benchmark(
@@ -130,5 +142,17 @@ time you run these benchmarks, they build the guest kernels of both versions.
             ),
         ),
         Benchmark("empty-branch", empty_branches, (Row("an empty branch", "s", "empty", "boot", most=0.02),)),
+        Benchmark(
+            "guest-idle",
+            own_costs,
+            tuple(
+                Row(f"{what}, against 0.5.0", "ms", f"checkout.{key}", f"earlier.{key}", most=most)
+                for what, key, most in (
+                    ("an idle virtual second of one host", "idle", 0.2),
+                    ("the same for three hosts during a partition", "partition", 0.2),
+                    ("a container's power failure and start", "power", COST_MAX),
+                )
+            ),
+        ),
     ),
 )

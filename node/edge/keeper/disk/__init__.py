@@ -9,8 +9,8 @@ of its data. So each watched volume has a FUSE server, which sees every write an
 hold unsynced data back, as a page cache would. It changes the real files at once, and records the old blocks,
 names and owners in an undo log. Reads therefore need no bookkeeping, and a sync only cancels records.
 
-At a power failure the server just ends, as it does when its keeper dies. The next server of the volume reads
-the log, draws which unsynced changes survive under the disk model, and undoes the others before it mounts
+At a power failure the server forgets all that it has in memory, as it does when its keeper dies. Before the
+next mount, it reads the log, draws which unsynced changes survive under the disk model, and undoes the others
 (power_failure.py). After an orderly shutdown it keeps all changes.
 
 **The invariants.**

@@ -12,10 +12,10 @@ import contextlib
 import errno
 import fcntl
 import gc
-import json
 import os
 import random
 import signal
+import socket
 import stat
 import time
 import traceback
@@ -34,6 +34,7 @@ from .server import POWER_OFF, VolumeFuseServer
 from .undo_log import UndoLog
 
 DEVICE = "/dev/fuse"
+MOUNTED = b"mounted"
 _LOG_VERSION = 1
 _MS_NOATIME = 1024
 
@@ -58,15 +59,33 @@ class DiskRequestHandlers:
     def __init__(self, programs: ContainerProcessManager) -> None:
         self._programs = programs
         self._relay = 0
+        self._servers: dict[str, socket.socket] = {}
+        """For each volume, the socket on which its server waits for the request to mount it."""
 
     def watch(self, reply: ReplySender[None], volume: str) -> None:
         """Mount a FUSE file system over a volume, so that disk faults can be injected into it.
 
-        If the volume has had a power failure, the resulting data loss is applied before it is mounted.
+        If the volume has had a power failure, the resulting data loss is applied before it is mounted. That
+        can take long, so the server sends MOUNTED, or its error, to the socket that comes with the request.
         """
         check_fuse_device()
         self._relay = self._relay or _start_sync_relay(Path(volume).parent)
-        self._programs.run_in_child(lambda: _start_fuse_server(Path(volume), self._relay), reply)
+        if status.pending_power_cut(Path(volume)) and os.path.ismount(f"{volume}/_data"):
+            os.access(f"{volume}/_data/{POWER_OFF.decode()}", os.F_OK)
+            syscalls.unmount(f"{volume}/_data")
+        try:
+            socket.send_fds(self._servers[volume], [b"."], reply.received_fds)
+        except (KeyError, ConnectionError):
+            self._dismiss_server(volume)
+            self._servers[volume], requests = socket.socketpair()
+            with requests:
+                socket.send_fds(self._servers[volume], [b"."], reply.received_fds)
+                _fork_process(lambda: _serve_volume(Path(volume), self._relay, requests), requests.fileno())
+        reply.send(None)
+
+    def _dismiss_server(self, volume: str) -> None:
+        if (server := self._servers.pop(volume, None)) is not None:
+            server.close()
 
     def copy_volume(self, reply: ReplySender[None], volume: str, name: str) -> None:
         """Copy the files of a volume as evidence (copies.py)."""
@@ -74,6 +93,7 @@ class DiskRequestHandlers:
 
     def unwatch(self, reply: ReplySender[None], volume: str) -> None:
         """Unmount the FUSE file system over a volume, which makes its server process exit."""
+        self._dismiss_server(volume)
         syscalls.unmount_if_mounted(f"{volume}/_data")
         reply.send(None)
 
@@ -117,49 +137,56 @@ def _fork_process(work: Callable[[], None], *kept: int) -> int:
     os._exit(0)
 
 
-def _start_fuse_server(volume: Path, relay: int) -> None:
-    """Fork the FUSE server of a volume, and wait until the volume is mounted. Raises OSError."""
-    if status.pending_power_cut(volume) and os.path.ismount(volume / "_data"):
-        os.access(volume / "_data" / POWER_OFF.decode(), os.F_OK)
-        syscalls.unmount(f"{volume}/_data")
-    heard, told = os.pipe()
+def _serve_volume(volume: Path, relay: int, requests: socket.socket) -> None:
+    """Mount and serve a volume once for each request, until the keeper closes ``requests``.
 
-    def mount_and_serve() -> None:
-        with open(told, "w") as pipe:
-            try:
-                server, writer = _recover_and_mount(volume, relay)
-            except OSError as error:
-                json.dump(error_response(error)["error"], pipe)
-                return
-            json.dump("", pipe)
-        server.serve()
-        writer.record_unmount()
-
-    _fork_process(mount_and_serve, told)
-    os.close(told)
-    with open(heard) as pipe:
-        if reason := json.loads(pipe.read() or '"its server has ended: see keeper.log"'):
-            raise OSError(f"the volume {volume.name} cannot be watched: {reason}")
+    Only files outlive a mount, as if each had a new process. A fork would cost more than the recovery.
+    """
+    while received := socket.recv_fds(requests, 1, 1)[1]:
+        with contextlib.ExitStack() as opened:
+            with socket.socket(fileno=received[0]) as node:
+                try:
+                    server, writer = _recover_and_mount(volume, relay, opened)
+                except OSError as error:
+                    requests.close()  # first, so that the next request gets a new server
+                    node.send(error_response(error)["error"].encode(errors="replace"))
+                    return
+                node.send(MOUNTED)
+            server.serve()
+            writer.record_unmount()
+        del server
+        gc.collect()  # its undo log can be large
 
 
-def _recover_and_mount(volume: Path, relay: int) -> tuple[VolumeFuseServer, status.FuseVolumeStatusWriter]:
-    node = os.open(volume.parents[1], os.O_RDONLY | os.O_DIRECTORY)
-    top = _open_directory(_open_directory(node, volume.parent.name), volume.name)
-    root, disk = _open_directory(top, "_data"), _open_directory(top, status.DISK)
-    trash, writer = _open_directory(disk, "trash"), status.FuseVolumeStatusWriter(disk)
+def _recover_and_mount(
+    volume: Path, relay: int, opened: contextlib.ExitStack
+) -> tuple[VolumeFuseServer, status.FuseVolumeStatusWriter]:
+    def open_directory(parent: int, name: str) -> int:
+        opened.callback(os.close, directory := _open_directory(parent, name))
+        return directory
+
+    opened.callback(os.close, node := os.open(volume.parents[1], os.O_RDONLY | os.O_DIRECTORY))
+    top = open_directory(open_directory(node, volume.parent.name), volume.name)
+    root, disk = open_directory(top, "_data"), open_directory(top, status.DISK)
+    trash, writer = open_directory(disk, "trash"), status.FuseVolumeStatusWriter(disk)
+    opened.callback(writer.close)
     # The log is not synced, so it says nothing after a reboot; nor about a copy, which has other inodes.
     boot = Path("/proc/sys/kernel/random/boot_id").read_text()
     log = UndoLog(disk, f"{_LOG_VERSION} {os.fstat(root).st_ino} {boot}".encode())
+    opened.callback(log.close)
     if status.STOPPED in os.listdir(disk):
         log.mark_all_durable()
         os.unlink(status.STOPPED, dir_fd=disk)
     cut = status.pending_power_cut(volume) or status.PowerCut("strict", time.monotonic_ns())
     lost = power_failure.recover(VolumeInodeManager(root, trash), log, random.Random(), cut)
-    faults = DiskFaultReader(_open_directory(node, FAULTS), volume.name)
-    device = os.open(DEVICE, os.O_RDWR)
-    server = VolumeFuseServer(
-        device, volume, UndoableFolder(VolumeInodeManager(root, trash), log), faults, writer, relay
+    faults, inodes = (
+        DiskFaultReader(open_directory(node, FAULTS), volume.name),
+        VolumeInodeManager(root, trash),
     )
+    opened.callback(inodes.close_oldest_descriptors, 0)
+    opened.callback(os.close, device := os.open(DEVICE, os.O_RDWR))
+    server = VolumeFuseServer(device, volume, UndoableFolder(inodes, log), faults, writer, relay)
+    opened.callback(server.seen_calls.close)
     writer.record_mount(lost)
     options = f"fd={device},rootmode={stat.S_IFDIR:o},user_id=0,group_id=0,allow_other,default_permissions"
     flags = syscalls.MS_NOSUID | syscalls.MS_NODEV | _MS_NOATIME

@@ -30,6 +30,11 @@ class SeenCallCounter:
         self._counts = memoryview(mmap.mmap(self._file, _COUNTER_BYTES)).cast("Q")
         self._indexes = {site: index for index, site in enumerate(_parse(content))}
 
+    def close(self) -> None:
+        """Close the file."""
+        self._counts.release()
+        os.close(self._file)
+
     def count(self, site: DiskCallPattern) -> None:
         """Count a call, unless its pattern is beyond SITES_MAX or PATTERN_LENGTH_MAX."""
         if site not in self._indexes:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import mmap
 import os
 import select
 import time
@@ -33,7 +34,7 @@ from .sync_relay import NEXT_MAPPABLE
 HEAL_S = 0.05
 """How soon a delayed sync is answered after its fault was healed."""
 POWER_OFF = b".shoal-power-off"
-"""The keeper looks up this name to end a server, also if another mount namespace still has its mount."""
+"""The keeper looks up this name to end a mount, also if another mount namespace still has it."""
 
 _IN, _OUT = Struct("=4xIQQIII4x"), Struct("=IiQ")
 _WRITE_IN, _WRITE_OUT = Struct("=8xQII16x"), Struct("=I4x")
@@ -77,7 +78,8 @@ class VolumeFuseServer:
         self._volume = volume
         self._device, self._folder, self._faults, self._counters = device, folder, faults, writer.counters
         self._relay, self._has_power = relay, True
-        self._crashes = CrashPointMonitor(faults, SeenCallCounter(writer.directory))
+        self.seen_calls = SeenCallCounter(writer.directory)
+        self._crashes = CrashPointMonitor(faults, self.seen_calls)
         self._relay_threads: set[int] = set()
         self._known = FuseInodeTable(folder)
         self._changes = DirectoryEntryHandlers(self._known).handlers_by_opcode() | {
@@ -92,7 +94,7 @@ class VolumeFuseServer:
 
     def serve(self) -> None:
         """Handle FUSE requests until the volume is unmounted or an emulated power failure hits it."""
-        view = memoryview(bytearray(WRITE_BYTES_MAX + 4096))
+        view = memoryview(mmap.mmap(-1, WRITE_BYTES_MAX + 4096, mmap.MAP_PRIVATE))  # touches no page yet
         device, buffers, counters, folder = self._device, [view], self._counters, self._folder
         log, trim = folder.log, folder.inodes.close_oldest_descriptors
         while self._has_power:

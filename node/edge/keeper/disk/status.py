@@ -80,10 +80,16 @@ class FuseVolumeStatusWriter:
 
     def __init__(self, directory: int) -> None:
         self.directory = directory
-        file = os.open(_STATUS, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600, dir_fd=directory)
+        self._file = file = os.open(_STATUS, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600, dir_fd=directory)
         fcntl.flock(file, fcntl.LOCK_EX)
         os.pwrite(file, os.pread(file, _COUNTERS.size, 0).ljust(_COUNTERS.size, b"\0"), 0)
         self.counters = memoryview(mmap.mmap(file, _COUNTERS.size)).cast("Q")
+
+    def close(self) -> None:
+        """Close and unlock the file of the counters."""
+        self.counters.release()
+        fcntl.flock(self._file, fcntl.LOCK_UN)
+        os.close(self._file)
 
     def record_mount(self, lost: LostChanges) -> None:
         """Update a volume's status files when the volume is mounted.
@@ -105,7 +111,7 @@ class FuseVolumeStatusWriter:
         self.counters[_STARTED] = time.time_ns()
 
     def record_unmount(self) -> None:
-        """Record in the status file that the FUSE server is exiting because its volume was unmounted."""
+        """Record in the status file that the FUSE server has stopped because its volume was unmounted."""
         self.counters[_STARTED] = 0
 
 
