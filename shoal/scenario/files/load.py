@@ -205,6 +205,8 @@ def _whitespace_hint(text: str, where: Position) -> str:
 
 def scenario_from_parsed_yaml(value: Any, positions: Positions, name: str) -> Scenario:
     """Convert parsed YAML (dicts, lists and scalars) into a validated Scenario. Raises ScenarioError."""
+    if isinstance(value, dict):  # as in Compose files, these keys only hold anchors
+        value = {key: item for key, item in value.items() if not key.startswith("x-")}
     return _with_default_step_ids(
         convert_and_validate(
             value, positions, name, Scenario, lambda read: problems(_with_default_step_ids(read))

@@ -1,7 +1,7 @@
 """Reads and writes YAML 1.2 (chapter 10.3, the core schema) with PyYAML, which knows only version 1.1.
 
 In YAML 1.1, `no` is false, 1:30 is 90 and 017 is 15. Here the first two are text, and the third is 17. There
-are also limits on the size and depth of a file.
+are also limits on the size and depth of a file. The merge key `<<` of YAML 1.1 works, as in Compose files.
 
 ruamel.yaml cannot replace this: it reads `1_000` as a number and `2024-01-01` as a date, unlike the core
 schema, and writes `on` and `1:30` unquoted, which YAML 1.1 readers misread.
@@ -20,11 +20,15 @@ NODES_MAX = 20_000
 """The number of values and keys in one file. What an alias repeats counts each time."""
 EXPANDED_BYTES_MAX = 16 << 20
 """The size of all values and keys in one file, in UTF-8. What an alias repeats counts each time."""
+MERGED_MAX = 200_000
+"""The number of keys that all merges with `<<` in one file may look at."""
 NUMBER_LENGTH_MAX = 40
 KEY_LENGTH_MAX = 100
 
 _TAG = "tag:yaml.org,2002:"
+_MERGE = f"{_TAG}merge"
 _CORE = (
+    ("merge", "<<", ["<"]),
     ("null", r"~|null|Null|NULL|", ["~", "n", "N", ""]),
     ("bool", r"true|True|TRUE|false|False|FALSE", list("tTfF")),
     ("int", r"[-+]?[0-9]+|0o[0-7]+|0x[0-9a-fA-F]+", list("-+0123456789")),
@@ -34,7 +38,7 @@ _CORE = (
         list("-+.0123456789"),
     ),
 )
-"""The implicit resolvers of the core schema: tag, pattern, and the characters that a match can start with."""
+"""The implicit resolvers of the core schema and of `<<`: tag, pattern, and the possible first characters."""
 
 
 class Yaml12Loader(yaml.SafeLoader):
@@ -45,7 +49,7 @@ class Yaml12Loader(yaml.SafeLoader):
     def __init__(self, text: str) -> None:
         super().__init__(text)
         self._depth = 0
-        self._count = 0
+        self._count = self._merged = 0
 
     def compose_node(self, parent: yaml.Node | None, index: Any) -> yaml.Node | None:
         """Parse the next YAML node, and raise an error if the document is too large or too deeply nested."""
@@ -55,9 +59,45 @@ class Yaml12Loader(yaml.SafeLoader):
             reason = "there are too many values, or they are nested too deep"
             mark = self.peek_event().start_mark  # type: ignore[no-untyped-call]
             raise yaml.composer.ComposerError(None, None, reason, mark)
+        is_alias = self.check_event(yaml.AliasEvent)
         node: yaml.Node | None = super().compose_node(parent, index)
         self._depth -= 1
+        if isinstance(node, yaml.MappingNode) and not is_alias:
+            self._merge_mappings(node)
         return node
+
+    def _merge_mappings(self, node: yaml.MappingNode) -> None:
+        """Replace the key `<<` by the entries of its mappings (yaml.org/type/merge.html).
+
+        The node's own keys win, and then those of the earlier mapping. PyYAML's own merge would keep the keys
+        that lose, and they would look like duplicates.
+        """
+        merges = [(key, value) for key, value in node.value if key.tag == _MERGE]
+        if not merges:
+            return
+        key, value = merges[-1]
+        if len(merges) > 1:
+            raise _error_at(key, 'duplicate key "<<": write one list, as in `<<: [*a, *b]`')
+        entries = [entry for entry in node.value if entry[0] is not key]
+        for source in value.value if isinstance(value, yaml.SequenceNode) else [value]:
+            if not isinstance(source, yaml.MappingNode):
+                raise _error_at(key, "<< takes a mapping or a list of mappings, as in `<<: *member`")
+            if source is node or source.end_mark is None or value.end_mark is None:
+                raise _error_at(key, "<< cannot merge a mapping that it is a part of")
+            self._merged += len(entries) + len(source.value)
+            if self._merged > MERGED_MAX:
+                raise _error_at(key, "there are too many values")
+            taken = {name.value for name, _ in entries if isinstance(name, yaml.ScalarNode)}
+            entries += [
+                (name, item)
+                for name, item in source.value
+                if not (isinstance(name, yaml.ScalarNode) and name.value in taken)
+            ]
+        node.value = entries
+
+
+def _error_at(node: yaml.Node, reason: str) -> yaml.MarkedYAMLError:
+    return yaml.composer.ComposerError(None, None, reason, node.start_mark)
 
 
 class Yaml12Dumper(yaml.SafeDumper):
@@ -73,7 +113,7 @@ def parse_scalar_node(node: yaml.ScalarNode) -> Any:
     """Convert a YAML scalar to None, a bool, a number or a string. Raises ValueError if it is invalid."""
     text = str(node.value)
     match node.tag.removeprefix(_TAG):
-        case "str":
+        case "str" | "merge":
             return text
         case "null":
             return None

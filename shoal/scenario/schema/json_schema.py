@@ -33,6 +33,7 @@ def schema() -> dict[str, Any]:
         "default": FIRST,
         "description": "The version of this format. Shoal refuses a file of a newer one.",
     }
+    whole["$defs"]["Scenario"]["patternProperties"] = {"^x-": {}}
     return whole
 
 
