@@ -50,6 +50,8 @@ BLIND: dict[type[Model], tuple[str, ...]] = {
 """Blind writes: functions whose responses reveal nothing, and so cannot be wrong."""
 FIRST_STEPS, FIRST_STEPS_PER_OPERATION = 5_000, 50
 """The step budget of a key's first turn. It is enough for any key on which few operations overlap."""
+SCOUT_FACTOR = 3
+"""A key that outlasts its first turn gets so many times those steps for a search in another order."""
 PAUSED_BYTES_MAX = BYTES_MAX // 4
 """The limit on the memory of the searches that wait for their turn. A search beyond it starts again."""
 STOPPED_EARLY = (
@@ -66,6 +68,7 @@ def linearizable(
     steps_max: int = STEPS_MAX,
     must_read: bool = False,
     every_key: bool = False,
+    earliest: bool = False,
 ) -> Verdict:
     """Check whether a history, or any iterable of operations, is linearizable under a model.
 
@@ -77,7 +80,8 @@ def linearizable(
 
     ``steps_max`` limits the search for each key. Once a key has failed, keys that need a much longer search
     are reported as undecided, although they may contain earlier violations. Set ``every_key`` to finish
-    searching those keys.
+    searching those keys. Set ``earliest`` to search them only up to the time of the first violation, which is
+    much faster, and may miss only later violations.
     """
     by_key: dict[Hashable, list[Operation]] = {}
     for operation in operations:
@@ -102,8 +106,10 @@ def linearizable(
         key: Verdict((*wrong,)) for key, history in by_key.items() if (wrong := check(history)) is not None
     }
     left = {key: history for key, history in by_key.items() if key not in verdicts}
-    has_failed = any(verdict.findings for verdict in verdicts.values())
-    verdicts |= _search_keys_round_robin(model, left, steps_max, has_failed=has_failed, every_key=every_key)
+    found = [finding for verdict in verdicts.values() for finding in verdict.findings]
+    verdicts |= _search_keys_round_robin(
+        model, left, steps_max, found, every_key=every_key, earliest=earliest
+    )
     findings = [finding for key in by_key for finding in verdicts[key].findings]
     undecided += (reason for key in by_key for reason in verdicts[key].undecided)
     if needs_read and not findings and not undecided and _are_writes_never_read(by_key, blind):
@@ -160,30 +166,58 @@ def _search_keys_round_robin(
     model: Model,
     by_key: Mapping[Hashable, Sequence[Operation]],
     steps_max: int,
+    found: Sequence[Finding],
     *,
-    has_failed: bool,
     every_key: bool,
+    earliest: bool,
 ) -> dict[Hashable, Verdict]:
     """Search for a linearization of each key in rounds, and return a verdict for each key.
 
     Each round allows four times as many search steps as the round before. Once a key has failed, no further
-    round starts, unless ``every_key`` is set.
+    round starts, unless ``every_key`` or ``earliest`` is set. ``found`` has the findings of other keys.
     """
     verdicts: dict[Hashable, Verdict] = {}
     paused: dict[Hashable, LinearizationSearch] = {}
     left, factor = dict(by_key), 1
+    failed_at = [finding.at for finding in found]
     while left:
         for key, history in left.items():
             pause_at = factor * (FIRST_STEPS + FIRST_STEPS_PER_OPERATION * len(history))
             if (verdict := _continue_search(model, key, history, paused, pause_at, steps_max)) is not None:
                 verdicts[key] = verdict
-                has_failed |= bool(verdict.findings)
+                failed_at += (finding.at for finding in verdict.findings)
+        if not failed_at or every_key or earliest:
+            needed_until = math.inf if every_key else min(failed_at, default=math.inf)
+            for key, search in list(paused.items()):
+                is_cleared = search.explained_until > needed_until
+                if factor == 1 and not is_cleared:
+                    steps = min(steps_max, SCOUT_FACTOR * search.steps)
+                    is_cleared = _scout(model, left[key], needed_until, steps)
+                if is_cleared:
+                    verdicts[key] = Verdict()
+                    del paused[key]
         left, factor = {key: history for key, history in left.items() if key not in verdicts}, 4 * factor
-        if has_failed and not every_key:
+        if failed_at and not (every_key or earliest):
             break
     for key, history in left.items():
         verdicts[key] = Verdict(undecided=(f"{_describe_key(key, len(history))}, and {STOPPED_EARLY}",))
     return verdicts
+
+
+def _scout(model: Model, operations: Sequence[Operation], until: float, steps_max: int) -> bool:
+    """Return whether a short search in another order explains all responses up to the time ``until``.
+
+    A slow operation can take effect early or late. A search that guesses wrong backtracks through all orders
+    of the operations in between, so a key that is hard in one order is often easy in the other.
+    """
+    search = LinearizationSearch(model, operations, steps_max, by_deadline=True)
+    try:
+        while search.explained_until <= until:
+            if (is_right := search.has_linearization(search.steps + FIRST_STEPS)) is not None:
+                return is_right
+    except SearchLimitExceeded:
+        return False
+    return True
 
 
 def _continue_search(

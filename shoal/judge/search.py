@@ -83,7 +83,16 @@ each with the position after it, the most promising last; and how many unanswere
 class LinearizationSearch:
     """A backtracking search for a linearization of the operations on one object."""
 
-    def __init__(self, model: Model, operations: Iterable[Operation], steps_max: int = STEPS_MAX) -> None:
+    def __init__(
+        self,
+        model: Model,
+        operations: Iterable[Operation],
+        steps_max: int = STEPS_MAX,
+        *,
+        by_deadline: bool = False,
+    ) -> None:
+        """Prepare a search that prefers the oldest operation, or with ``by_deadline`` the first to end."""
+        self._by_deadline = by_deadline
         began = sorted(operations, key=_BEGIN)
         ok, unknown = Outcome.OK, Outcome.UNKNOWN
         self._model = model
@@ -255,6 +264,8 @@ class LinearizationSearch:
                 else:
                     writes.append((operation, _skip_linearized_prefix(position | bit)))
             bit <<= 1
+        if self._by_deadline:
+            writes.sort(key=lambda write: write[0].end)
         writes.reverse()
         self.steps += (position >> INDEX_BITS).bit_length() // COMPARISONS_PER_STEP
         self.explained_until = max(self.explained_until, deadline)

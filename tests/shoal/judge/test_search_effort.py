@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import random
 import tracemalloc
 from collections.abc import Hashable
@@ -125,6 +126,26 @@ def test_every_key_searches_a_hard_key_after_a_failure() -> None:
     assert (len(verdict.findings), verdict.undecided) == (2, ())
 
 
+def test_earliest_searches_a_hard_key_only_up_to_the_first_violation() -> None:
+    def delayed(history: list[Operation]) -> list[Operation]:
+        return [dataclasses.replace(call, begin=call.begin + 10, end=call.end + 10) for call in history]
+
+    hard, easy, model = appends("hard", "abcdefg", ""), appends("easy", "ab", "a"), Text()
+    verdict = linearizable([*delayed(hard), *easy], model, earliest=True)
+    assert ([finding.operations[-1].key for finding in verdict.findings], verdict.undecided) == (["easy"], ())
+    assert model.calls < 10_000
+    verdict = linearizable([*hard, *delayed(easy)], Text(), earliest=True)
+    assert [finding.operations[-1].key for finding in verdict.findings] == ["hard", "easy"]
+
+
+def test_slow_operations_that_act_late_are_no_hard_key() -> None:
+    slow = [
+        Operation("a", "append", "x", letter, None, at, 40 - at, Outcome.OK)
+        for at, letter in enumerate("abcdefghijkl")
+    ]
+    assert linearizable([*slow, Operation("b", "get", "x", None, "lkjihgfedcba", 41, 42, Outcome.OK)], Text())
+
+
 def test_each_easy_wrong_key_has_its_finding_however_long_it_is() -> None:
     puts = [Operation("a", "put", "long", "a", None, -at - 1, -at - 0.5, Outcome.OK) for at in range(6000)]
     get = Operation("b", "get", "long", None, "b", 2, 3, Outcome.OK)
@@ -138,7 +159,8 @@ def test_a_hard_wrong_key_fails_in_a_later_round() -> None:
     assert not verdict.undecided
 
 
-def test_taking_turns_repeats_no_step() -> None:
+def test_taking_turns_repeats_no_step(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("shoal.judge.linearizability._scout", lambda *_: False)
     alone, together = Text(), Text()
     assert LinearizationSearch(alone, appends("x", "abcdefg", "gfedcba")).has_linearization()
     assert alone.calls > 2 * linearizability.FIRST_STEPS

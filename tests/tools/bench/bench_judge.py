@@ -66,10 +66,10 @@ def cases(checkout: Path, call: str, file: str, count: int) -> Cases:
     return {test: (checkout / "test_data" / file.format(name), said == "true") for test, name, said in tests}
 
 
-def judge(read: Callable[[str], tuple[History, Model]], chosen: Cases, *, every_key: bool) -> None:
+def judge(read: Callable[[str], tuple[History, Model]], chosen: Cases, *, earliest: bool) -> None:
     """Read and judge the histories. Each must get its published verdict."""
     for path, is_linearizable in chosen.values():
-        word = linearizable(*read(path.read_text()), every_key=every_key).word
+        word = linearizable(*read(path.read_text()), earliest=earliest).word
         assert word == ("passed" if is_linearizable else "failed"), (
             f"{path.name} gets the wrong verdict: {word}"
         )
@@ -77,7 +77,7 @@ def judge(read: Callable[[str], tuple[History, Model]], chosen: Cases, *, every_
 
 @contextmanager
 def against_porcupine(
-    read: Callable[[str], tuple[History, Model]], *kind: str | int, every_key: bool = False
+    read: Callable[[str], tuple[History, Model]], *kind: str | int, earliest: bool = False
 ) -> Iterator[Ways]:
     """Build Porcupine's tests outside its checkout. ``kind`` are the arguments of cases()."""
     checkout = Path(os.environ.get("PORCUPINE", "")).expanduser().resolve()
@@ -88,7 +88,7 @@ def against_porcupine(
         run("go", "test", "-c", "-o", f"{folder}/porcupine", cwd=checkout)
         theirs = partial(run, f"{folder}/porcupine", "-test.run", f"^({'|'.join(chosen)})$", cwd=checkout)
         yield {
-            "shoal": partial(cpu.spent_s, partial(judge, read, chosen, every_key=every_key)),
+            "shoal": partial(cpu.spent_s, partial(judge, read, chosen, earliest=earliest)),
             "porcupine": partial(cpu.spent_s, theirs),
         }
 
@@ -103,8 +103,8 @@ Each row compares the CPU time of Shoal's history checker with that of
 the histories in Porcupine's test suite. Set `PORCUPINE=FOLDER` to a checkout of Porcupine. Both checkers
 read the history files, and must reach the verdict that Porcupine's tests expect for each file. The start of
 Python is not counted. Porcupine stops at the first key that fails,
-and so does `linearizable` by default. Scenarios and `shoal judge` search every key, to find the earliest
-violation.
+and so does `linearizable` by default. Scenarios and `shoal judge` search every key up to the earliest
+violation (`earliest=True`).
 """,
     (
         Benchmark(
@@ -127,8 +127,8 @@ violation.
         ),
         Benchmark(
             "judge-every-key",
-            partial(against_porcupine, *_KV, every_key=True),
-            (Row("the same with `every_key=True`", "s", "shoal", "porcupine"),),
+            partial(against_porcupine, *_KV, earliest=True),
+            (Row("the same as the commands judge it", "s", "shoal", "porcupine", most=5),),
         ),
     ),
 )

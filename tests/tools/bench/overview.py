@@ -30,7 +30,7 @@ QUESTIONS = {
         Headline("runs of three real etcd members in a CPU minute", "schedules", "as branches"),
         Headline("CPU time to check 102 histories of etcd", "judge-etcd", peer="Porcupine"),
         Headline(
-            "CPU time to check every key of 6 key-value histories, as all commands do",
+            "CPU time to find the earliest violation in 6 key-value histories, as all commands do",
             "judge-every-key",
             peer="Porcupine, which stops at the first failing key",
         ),
