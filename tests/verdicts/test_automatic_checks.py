@@ -113,7 +113,7 @@ CASES = {
     "a crash loop": (
         system(restarts_as(CORRUPT), KILL),
         "failed",
-        'corrupt". The fault before it: "docker kill',
+        'The only fault in that time: "docker kill',
     ),
     "a slow crash loop": (system(restarts_as(f"sleep 4; {CORRUPT}"), KILL), "failed", "did not come back"),
     "a crash loop beside a stop": (
@@ -186,9 +186,9 @@ CASES = {
     "its host is restarted": (
         system(restarts_as(CORRUPT), {"at": "3s", "do": "kill", "node": "node-2", "for": "1s"}),
         "failed",
-        "The fault before it",
+        "The only fault in that time",
     ),
-    "two are killed at once": (system(restarts_as(CORRUPT), KILL, KILL_DB), "failed", 'it: "docker kill web'),
+    "two are killed at once": (system(restarts_as(CORRUPT), KILL, KILL_DB), "failed", "with 2 faults in"),
     "a share may be lost": (
         system(FORGETS_PAGE, KILL, traffic=[FETCH | {"may_lose": "90%"}]),
         "failed",

@@ -75,7 +75,8 @@ def test_the_summary_names_the_failed_and_the_undecided_seeds():
     undecided = Result(title="t", world="simulated", seed=7, verdict=Verdict(undecided=("no fault",)))
     search = SeedSearch(2, SearchOptions())
     list(search.yield_runs_until_limit(run for run in (undecided, *runs([crash("n1", "")]))))
-    assert list(search.summary_lines(str))[1:] == ["Undecided seeds: 7.", "Seed 0 has failed."]
+    failure = f"Seed 0 has failed: {search.runs.worst_run.failures[0].sentence}"
+    assert list(search.summary_lines(lambda _: "again"))[1:] == ["Undecided seeds: 7.", failure, "  again"]
 
 
 @pytest.mark.slow

@@ -253,7 +253,9 @@ def test_gaps_in_the_record_are_no_pass():
     ],
 )
 def test_the_error_of_a_differing_replica_is_quoted(kind, clients, is_quoted):
-    finding = Finding(kind, "x", 60, tuple(SimpleNamespace(client=name) for name in clients.split()))
+    finding = Finding(
+        kind, "x", 60, tuple(SimpleNamespace(outcome=None, client=name) for name in clients.split())
+    )
     assert (
         "boom" in observer().add_context_to_replica_mismatch(finding, output(panic())).sentence
     ) == is_quoted

@@ -199,8 +199,9 @@ def test_a_finding_says_when_it_broke():
     assert (finding.at, finding.subject, finding.is_unknown) == (49.5, "t", False)
     assert finding.sentence.startswith(
         "t worked until 44.0 s, but its requests still fail 2 s after the last fault "
-        '(1 of 3 have succeeded since): "answer 48". The fault before it: "fault"'
+        '(1 of 3 have succeeded since): "answer 48"'
     )
+    assert (finding.harm.since, finding.harm.seen_at) == (44, 45.5)
     assert "still fail at 49.0 s" in broken().outcome().detail
 
 

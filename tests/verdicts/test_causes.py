@@ -1,0 +1,52 @@
+"""A finding names the fault that did the harm, or none."""
+
+import pytest
+
+from shoal.engines.simulator import SimulatorEngine
+from tests.support.choice import sampled
+from tests.verdicts.planted_causes import WITH_CAUSE, WITHOUT_CAUSE, PlantedStore
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("seed", sampled(range(5), "0"))
+@pytest.mark.parametrize("behaviour", WITH_CAUSE + WITHOUT_CAUSE)
+def test_runs_with_fewer_faults_name_the_planted_fault_and_no_other(behaviour, seed):
+    assert PlantedStore(behaviour, seed).named_by_runs() == ("right" if behaviour in WITH_CAUSE else "none")
+
+
+def store_with_three_kills(behaviour):
+    store = PlantedStore(behaviour, 0)
+    kills = {"1s": "0.1s", "3s": "0.9s", "6s": "0.1s"}
+    store.timeline = [
+        {"at": at, "do": "kill", "container": "db", "for": lasts} for at, lasts in kills.items()
+    ]
+    store.cause, store.lasts_s, store.by_itself_s = [1] if store.cause else [], 8, 2
+    return store
+
+
+@pytest.mark.parametrize(
+    ("behaviour", "named"),
+    [("forgets all", "right"), ("forgets later", "none"), ("forgets by itself", "none")],
+)
+def test_one_run_names_only_a_fault_that_fits_the_loss(behaviour, named):
+    assert store_with_three_kills(behaviour).named_by_evidence() == named
+
+
+def test_the_events_and_the_logs_are_those_of_the_harm():
+    evidence = store_with_three_kills("forgets all").output().partition("What happened before:")[2]
+    assert 'The cause: "docker kill db for 900ms" at 3.0 s' in evidence
+    assert "scenario  docker kill db for 900ms" in evidence
+    assert "the log is corrupt" in evidence
+    assert " 6.0" not in evidence
+
+
+def test_a_failure_is_printed_before_its_replay(monkeypatch):
+    def replay(_engine, _scenario, result, **_):
+        print("the replay")
+        return result
+
+    monkeypatch.setattr(SimulatorEngine, "explain_failure", replay)
+    monkeypatch.setattr("shoal.cli.sim_runs.print_stderr_line", print)
+    before, _ = store_with_three_kills("forgets the oldest").output().split("the replay")
+    assert "Seed 0 has failed: 1 of " in before
