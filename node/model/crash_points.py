@@ -149,8 +149,8 @@ class CrashPointChooser:
         return self._point_of_latest_call(site, self._when) if is_hit else None
 
     def _untried_point_at(self, site: DiskCallPattern) -> CrashPointSpec | None:
-        # "before" comes first: a call that the program makes only once then comes again after the crash.
-        for when in MOMENTS:
+        # The order is random: after a crash at one side of a call, its next occurrence may be a special case.
+        for when in self._when, *MOMENTS:
             point = self._point_of_latest_call(site, when)
             name = DiskCallPattern(site.call, point.file).point_name(when)
             if self._wanted.when in (None, when) and name not in self._tried:

@@ -37,7 +37,7 @@ def test_a_scenario_has_only_the_common_recipe(name: str) -> None:
     scenario = load(file)
     (recipe,) = scenario.chaos
     assert recipe == type(recipe)(
-        containers=recipe.containers, without=recipe.without, command=recipe.command
+        containers=recipe.containers, without=recipe.without, command=recipe.command, disk=recipe.disk
     )
     assert not scenario.timeline
     assert not any(chaos.uses_common_recipe for chaos in parse(with_old_recipe(file)).chaos)

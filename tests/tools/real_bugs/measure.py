@@ -86,12 +86,14 @@ class Subject:
         return " ".join([*assignments, shlex.join(map(str, words))])
 
     def replays(self, run: Run) -> bool:
-        """Return whether that command gives the same run, and fails."""
+        """Return whether that command gives the same run, and fails. Print its finding, with the cause."""
         done = subprocess.run(["sh", "-c", f"{self.command(run)} --json"], capture_output=True, check=False)
         if done.returncode != 1 or not done.stdout:
             print(done.stderr.decode()[-1000:], file=sys.stderr)
             return False
-        return json.loads(done.stdout)["guest"]["id"] == run.replay_id
+        result = json.loads(done.stdout)
+        print(f"  replay of seed {run.seed}: {result['failures'][0]['text']}", file=sys.stderr)
+        return result["guest"]["id"] == run.replay_id
 
 
 def search(runs: Iterator[Run], bugs: Mapping[str, Bug], budget_s: float) -> Outcome:

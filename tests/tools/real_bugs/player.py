@@ -25,6 +25,11 @@ def evidence(result: Result) -> str:
     lines += [f"undecided {reason}" for reason in result.undecided]
     lines += [f"workload {workload.sentence}" for workload in result.workloads]
     lines += [f"fault {fault.at:.3f} {fault}" for fault in result.faults]
+    for finding in result.verdict.findings:
+        if harm := getattr(finding, "harm", None):
+            lines += [
+                f"suspect {fault.what}" for fault in result.faults if harm.since <= fault.at <= harm.until
+            ]
     lines += [f"log {line.at:.3f} {line.who}: {line.what}" for line in result.run_log]
     return "\n".join(lines)
 

@@ -70,7 +70,7 @@ MARIADB = Build(
 REDIS_PY = Build("6.4.0", "PyPI", ("redis", "async-timeout==5.0.1"))
 
 STALE = r"^finding .*read \d+ at"
-CUT = r"^fault \S+ cut .*: touched \d"
+AWAY = r"^fault \S+ (cut|\S+ freezes) .*: touched \d"
 LOST = r"^finding .*confirmed writes? (was|were) lost"
 STAYS_DOWN = r"^finding (exit|recovery|traffic)"
 
@@ -163,7 +163,7 @@ BUGS = {
         "beanstalkd/search.yaml",
         Build("1.12", "bookworm", ("beanstalkd",)),
         None,
-        (LOST, r"^fault .*just after removal \d+ of /data/binlog"),
+        (LOST, r"^suspect .*just after removal \d+ of /data/binlog"),
     ),
     "raftos-30": Bug(
         "https://github.com/zhebrak/raftos/pull/30",
@@ -177,14 +177,14 @@ BUGS = {
         "dqlite/search.yaml",
         Build("1.11", "bookworm", ("go-dqlite", "libdqlite0", "libraft2", "libuv1")),
         None,
-        (STALE, CUT),
+        (STALE, AWAY),
     ),
     "zookeeper-2136": Bug(
         "https://issues.apache.org/jira/browse/ZOOKEEPER-2136",
         "zookeeper-cluster/register.yaml",
         ZOOKEEPER,
         None,
-        (STALE, CUT),
+        (STALE, AWAY),
     ),
     "etcd-14110": Bug(
         "https://github.com/etcd-io/etcd/issues/14110",
