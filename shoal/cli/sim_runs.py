@@ -28,7 +28,7 @@ from shoal.report.seeds import VerdictTally
 from shoal.report.summary import engine_choice_lines, format_timed_event
 from shoal.scenario.results import guest_run
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
-from shoal.scenario.results.result import FAILED, INTERRUPTED, Result
+from shoal.scenario.results.result import INTERRUPTED, Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of
 from shoal.scenario.validation.needs import stubbed_images
@@ -65,8 +65,8 @@ class SimulationRunner:
         if self.request is None:
             emit = None if self.writer.as_json else _print_event
             result = engine.play_scenario(scenario, self.options["seed"], emit)
-            is_printed = emit and any(line.what.startswith(FAILED) for line in result.story)
-            if result.verdict.findings and not is_printed:  # its report comes only after the replays
+            # The report comes only after the replays. A failed step is already among the printed events.
+            if result.verdict.findings and not (emit and result.failures[0].kind == "step"):
                 print_stderr_line(describe_failed_seed(result))
         else:
             result = self._search_seeds(self.request)

@@ -17,12 +17,14 @@ from dataclasses import replace
 
 from shoal.judge.verdict import Line
 from shoal.scenario.results.causes import Suspect, describe_period, harm_of, suspects_of, with_cause
+from shoal.scenario.results.outcomes import WORKS_AGAIN
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.variant import FaultSelection
 from shoal.search.failures import signature
 
 RUNS_MAX = 14
 FAULTLESS_RUNS = 3
+TOGETHER_S = 0.2
 AFTERMATH_S = 1.0
 """How long after a fault's end a report looks, if the first sign of trouble came before that fault."""
 NOT_SEARCHED = ("step", "invariant", "crash")
@@ -76,11 +78,15 @@ class _CauseSearch:
         has_rival = any(fault.overlaps(harm) and fault.ended > candidate.began for fault in earlier)
         fits_evidence = harm.is_lasting and candidate.overlaps(harm) and not has_rival
         fails_alone = candidate.began <= harm.until and self._fails_alone(candidate)
-        if not (fits_evidence or fails_alone):
+        is_pair = has_rival and not fails_alone and self._fails_only_together(earlier[-1], candidate)
+        if not (fits_evidence or fails_alone or is_pair):
             raise _NotShown("Runs with fewer faults show no single cause: try --shrink")
         if not (candidate.steps == harm.steps and candidate.is_destructive):
             for seed in range(FAULTLESS_RUNS):
                 self._require_pass_without_faults(seed)
+        if is_pair:
+            pair = Suspect(earlier[-1].effects + candidate.effects)
+            return pair, "The failure comes with these two faults, and with neither of them alone"
         if fails_alone:
             return candidate, "The failure comes with this fault alone, and not if the faults stop before it"
         return candidate, (
@@ -108,6 +114,12 @@ class _CauseSearch:
             raise _NotShown("A run with fewer faults had other trouble, so the cause is not known")
         return faults[:fails]
 
+    def _fails_only_together(self, first: Suspect, second: Suspect) -> bool:
+        """Return whether two faults that begin together, such as a pause and a cut, are both needed."""
+        if abs(second.began - first.began) > TOGETHER_S or not self._fails_with([first, second]):
+            return False
+        return self._holds_with([first]) and self._holds_with([second])
+
     def _fails_alone(self, fault: Suspect) -> bool:
         if not self._fails_with([fault]):
             return False
@@ -126,6 +138,11 @@ class _CauseSearch:
     def _holds_with(self, faults: Sequence[Suspect]) -> bool:
         """Return whether the violated check holds. A run that could not make it clears no fault."""
         run, wanted = self._run_with(faults, 0), (self._check.check, self._check.subject, "held")
+        if not faults and self._finding.kind == "recovery" and not run.verdict.findings:
+            # A recovery cannot be checked without a fault.
+            return run.passed or any(
+                (check.check, check.state) == (WORKS_AGAIN, "held") for check in run.checks
+            )
         return run.passed or any((check.check, check.subject, check.state) == wanted for check in run.checks)
 
     def _run_with(self, faults: Sequence[Suspect], seed: int) -> Result:

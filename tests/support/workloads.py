@@ -36,6 +36,9 @@ class Store:
         self.containers, self.down, self.running = {"aa": None, "bb": None}, set(), 0
         self.faults = {}
 
+    def count_ended_faults(self):
+        return 0
+
     def was_container_host_killed(self, _name):
         return False
 

@@ -12,6 +12,7 @@ from shoal.judge import Finding, Operation, Verdict
 from shoal.judge.by_model.final_reads import count_repeated_values
 from shoal.judge.by_model.table import judge
 from shoal.judge.by_model.terms import FinalState, JudgeOptions, MissingWrites, ModelVerdict
+from shoal.judge.verdict import Harm
 from shoal.scenario.models.base import confirmed_writes
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.fault_effects import counted
@@ -34,7 +35,7 @@ def judge_workload(recording: WorkloadRecording) -> WorkloadResult:
     history, terms, ending = build_judge_inputs(spec.model, recording.operations, basis)
     judged = judge(spec.model, history, terms, ending)
     findings = [_as_scenario_finding(finding, recording.name) for finding in judged.headlines]
-    findings += recording.recovery.findings
+    findings += (_with_start_of_outage(finding, recording) for finding in recording.recovery.findings)
     undecided = list(_undecided_reasons(recording, confirmed))
     if ending is not None or not undecided:  # else the judge only repeats that the history is too short
         undecided += judged.verdict.undecided
@@ -117,6 +118,16 @@ def _as_scenario_finding(finding: Finding, name: str) -> Finding:
     if finding.kind == "replicas differ":
         return dataclasses.replace(finding, subject=name)
     return dataclasses.replace(finding, kind="traffic", subject=name, judged_as=finding.kind)
+
+
+def _with_start_of_outage(finding: Finding, recording: WorkloadRecording) -> Finding:
+    """Add the time of harm to the finding that writes have not resumed: it begins with the last success."""
+    writes = [call for call in recording.operations if call.kind == "write" and call.ended <= finding.at]
+    since = max((write.began for write in writes if write.outcome == "ok"), default=None)
+    if since is None:
+        return finding
+    failed_at = min((write.ended for write in writes if write.began > since), default=finding.at)
+    return dataclasses.replace(finding, harm=Harm(since, finding.at, seen_at=failed_at, is_lasting=True))
 
 
 def _collect_verdict_inputs(recording: WorkloadRecording) -> WorkloadVerdictInputs:
