@@ -45,6 +45,8 @@ def recipe_for_seed(
     reach, network_rate = targets_by_fault_kind(chaos, scenario), NETWORK_RATE
     if "crash-point" in reach and _may_hold_timeline(scenario):
         if seed % SWEEP_PERIOD == 0:
+            if seed // SWEEP_PERIOD % 2:  # a power failure can undo the very state that does harm
+                chaos = replace(chaos, without=(*chaos.without, "power-failure"))
             return CrashPointSweepGenerator(chaos, scenario, rng)
         network_rate *= SWEEP_PERIOD / (SWEEP_PERIOD - 1)
     targets = {*chaos.nodes, *chaos.containers}

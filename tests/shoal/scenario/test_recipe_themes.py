@@ -84,7 +84,7 @@ def test_a_search_that_passes_says_what_it_covered():
     assert result.passed
     text = "\n".join(search.summary_lines(str))
     assert "The longest partition lasted 2.0 s." in text
-    assert "went on without a member in 2 of 2 faults" in text
+    assert "went on without a member in 1 of 2 faults" in text  # `until` cuts the second one short
     assert "Never drawn: one-way, kill," in text
 
 
@@ -92,6 +92,15 @@ def test_the_crash_points_of_runs_add_up():
     total = Coverage(seen_points=("a", "b"), hit_points=("a",))
     total += Coverage(seen_points=("a", "c"), hit_points=("a", "c"))
     assert next(total.summary_lines()) == "Crash points: 2 hit of 3 seen; not hit: b."
+
+
+def test_every_fifth_seed_is_a_sweep_and_every_second_sweep_keeps_the_power_on():
+    sweeps = {
+        seed: any(kill.power for kill in kills(variant))
+        for seed, variant in enumerate(variants(count=11))
+        if any(kill.point and kill.point.sweep for kill in kills(variant))
+    }
+    assert sweeps == {0: True, 5: False, 10: True}
 
 
 def test_a_sweep_hits_each_point_once():
