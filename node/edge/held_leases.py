@@ -147,7 +147,14 @@ class StallTolerantLeaseStore(StoreWrapper):
         return self._folder / f"{os.getpid()}-{lease:x}"
 
     async def _revoke_when_expired(self, note: LeaseRevocationInfo, held: _LeaseRenewalState) -> None:
+        now = asyncio.get_running_loop().time
         while held.ticks < TICKS:
+            if self._pause_s and (left_s := held.renewed_at + note.ttl_s / 2 - now()) > 0 and not held.ticks:
+                renewed_at = held.renewed_at
+                await asyncio.sleep(left_s)  # one wake-up for the first half of the ticks
+                if held.renewed_at == renewed_at and not held.renewals:
+                    held.ticks = TICKS // 2
+                continue
             await asyncio.sleep(note.ttl_s / TICKS)
             if not held.renewals:
                 held.ticks += 1

@@ -137,7 +137,8 @@ async def serve(
             store = await _start_node_components(config, clock, telemetry, parts, supervision)
             telemetry.emit("node.ready", pid=os.getpid())
             ready()
-            await wait_for_address_change(config.listens_at, store)  # otherwise only a signal ends it
+            # Otherwise only a signal ends it.
+            await wait_for_address_change(config.listens_at, store, config.idle_pause_s)
             telemetry.emit("node.moved", was=config.underlay_address)
             reason = f"{config.listens_at} is no address of this machine any more: start it again"
             print(f"node {config.name} ends: {reason}", file=sys.stderr)  # noqa: T201

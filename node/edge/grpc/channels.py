@@ -12,6 +12,7 @@ import grpc
 from shoal.machine import timeouts
 
 from ...interfaces import Clock
+from ..keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
 from ..tls.credentials import ReloadingTlsCredentials
 
 CHANNELS_MAX = 128
@@ -20,6 +21,8 @@ IDLE_S = 60.0
 """The next call closes connections that were unused for so long."""
 ANSWER_BYTES_MAX = 16 * 1024 * 1024
 """The largest response: enough for the tables of a node with thousands of endpoints."""
+KEEPALIVE_MS = 60_000 if is_guest_kernel() else 10_000
+"""Each ping wakes the threads of gRPC many times, which is costly in the guest kernel."""
 
 OPTIONS = (
     ("grpc.enable_http_proxy", 0),  # nodes talk to each other directly, whatever the environment says
@@ -29,7 +32,7 @@ OPTIONS = (
     ("grpc.min_reconnect_backoff_ms", 500),
     ("grpc.max_reconnect_backoff_ms", 1_000),
     # A frozen peer, or one whose machine has failed, does not close its connections.
-    ("grpc.keepalive_time_ms", 10_000),
+    ("grpc.keepalive_time_ms", KEEPALIVE_MS),
 )
 PING_S = 5.0
 

@@ -14,6 +14,7 @@ from shoal.machine import timeouts
 
 from ...errors import Unavailable
 from ..tls.authorization import AuthorizationInterceptor
+from .channels import KEEPALIVE_MS
 
 REQUEST_BYTES_MAX = 64 * 1024
 CALLS_MAX = 256
@@ -31,7 +32,7 @@ OPTIONS = (
     ("grpc.max_concurrent_streams", STREAMS_PER_CONNECTION_MAX),
     ("grpc.max_metadata_size", 8 * 1024),
     # Detects callers that are gone without closing, and lets callers check this node in the same way.
-    ("grpc.keepalive_time_ms", 10_000),
+    ("grpc.keepalive_time_ms", KEEPALIVE_MS),
     ("grpc.keepalive_timeout_ms", 5_000),
     ("grpc.http2.min_recv_ping_interval_without_data_ms", 5_000),
 )

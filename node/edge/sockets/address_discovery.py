@@ -116,14 +116,14 @@ def discover_node_name(address: str, cluster: str) -> str:
     return name.partition(".")[0].removeprefix(f"{cluster}-")
 
 
-async def wait_for_address_change(address: str, store: Store | None) -> None:
+async def wait_for_address_change(address: str, store: Store | None, idle_pause_s: float = 0.0) -> None:
     """Wait until this machine's IP address is no longer ``address``.
 
     The change counts only once the store is reachable again. Until then, the machine may just be
     disconnected, and could get its old address back.
     """
     while True:
-        await asyncio.sleep(LOOK_S)
+        await asyncio.sleep(max(LOOK_S, idle_pause_s))
         if store is None or _is_local_address(address):
             continue
         try:

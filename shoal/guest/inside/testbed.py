@@ -18,7 +18,7 @@ from urllib.parse import quote
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.chaos.faults import FaultInjectionRequest
 
-QUIET_S_MIN, QUIET_S_MAX = 2.0, 15.0
+QUIET_S_MIN, QUIET_S_MAX = 2.0, 30.0
 """The time between polls of a quiet node. Its counters and its store view change without any event."""
 AFTERMATH_S = 0.05
 """How long after an event its effects may show, as the state "restarting" does after "die"."""
@@ -46,10 +46,10 @@ class _NodeEventWatcher:
         self._changed.clear()
 
     async def wait_for_change(self, polled_at: float) -> None:
-        """Wait for a change after a poll, but only about as long as the node had been quiet before it."""
+        """Wait for a change after a poll, but at most four times as long as the quiet before that poll."""
         if (quiet_s := polled_at - self.changed_at) > AFTERMATH_S:
             with suppress(TimeoutError):
-                async with asyncio.timeout_at(polled_at + min(max(QUIET_S_MIN, quiet_s), QUIET_S_MAX)):
+                async with asyncio.timeout_at(polled_at + min(max(QUIET_S_MIN, 4 * quiet_s), QUIET_S_MAX)):
                     await self._changed.wait()
                 await asyncio.sleep(2 * AFTERMATH_S)  # one poll then has all its effects
 

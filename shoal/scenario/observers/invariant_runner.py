@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -18,9 +19,7 @@ from shoal.scenario.worlds.testbed import Testbed
 
 INTERVAL_S = 0.5
 """The interval between periodic snapshots."""
-PROBLEM_INTERVAL_S_MAX = 3.0
-"""The longest interval while an invariant has a problem."""
-SPARSE_INTERVAL_S = 15.0
+SPARSE_INTERVAL_S = 3.0
 """The snapshot interval in worlds where snapshots take CPU time from the user's programs."""
 NODES_PER_INTERVAL = 10
 """With more nodes, the interval is longer, because a snapshot takes more work."""
@@ -80,12 +79,14 @@ class InvariantRunner:
         """Take and check a snapshot at every interval, until cancelled. ``every_s`` is for a small swarm."""
         while True:
             # Rare snapshots could take several short problems for one that outlasts its grace period.
-            if any(invariant.has_problems for invariant in self.invariants):
-                base_s = min(every_s, PROBLEM_INTERVAL_S_MAX)
+            if has_problems := any(invariant.has_problems for invariant in self.invariants):
+                base_s = min(every_s, SPARSE_INTERVAL_S)
             else:
                 base_s = SPARSE_INTERVAL_S if is_sparse() else every_s
             self._interval_s = base_s * max(1, len(testbed.node_names()) // NODES_PER_INTERVAL)
             await testbed.sleep_until(testbed.now() + self._interval_s)
+            if is_sparse() and not has_problems:
+                await _wait_for_any_change(testbed, self._interval_s)
             self.on_snapshot(await testbed.take_swarm_snapshot())
 
     def on_snapshot(self, snapshot: SwarmSnapshot) -> None:
@@ -174,3 +175,14 @@ def needs_frames_or_transactions(invariant: Invariant) -> bool:
         type(invariant).check_frame_hop is not Invariant.check_frame_hop
         or type(invariant).check_store_operation is not Invariant.check_store_operation
     )
+
+
+async def _wait_for_any_change(testbed: Testbed, polled_ago_s: float) -> None:
+    waits = [
+        asyncio.create_task(testbed.wait_for_change(node, polled_ago_s)) for node in testbed.node_names()
+    ]
+    try:
+        await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        for wait in waits:
+            wait.cancel()

@@ -118,7 +118,7 @@ branch. The baseline is the earlier release, which boots the guest kernel for ev
 restores the
 snapshot, reads a scenario and ends; its baseline is a run of this version that boots the kernel. The first
 time you run these benchmarks, they build the guest kernels of both versions. The rows against 0.5.0 have
-containers that only sleep, and give what a branch costs more with 60 further seconds, or with ten kills.
+containers that only sleep, and give what a branch costs more with 120 further seconds, or with ten kills.
 """,
     (
         Benchmark(

@@ -13,7 +13,7 @@ from shoal.cluster.testbed.compose import read_model
 from shoal.guest.experiment import Experiment
 from shoal.scenario.files.load import load
 
-SHORT_S, MORE_S, KILLS = 6, 60, 10
+SHORT_S, MORE_S, KILLS = 6, 120, 10
 PROGRAM = "echo >/data/file; sync /data/file; exec sleep infinity"
 SERVICE = {"image": "host", "restart": "always", "init": True, "command": ["sh", "-c", PROGRAM]}
 
