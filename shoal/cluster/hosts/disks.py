@@ -21,7 +21,7 @@ class HostDisks:
     """
 
     def __init__(self, directory: Path) -> None:
-        self._directory = directory
+        self._directory, self._volumes = directory, directory / "volumes"
         self._is_copying = False
         self._numbers = itertools.count()
         self._faults: dict[int, DiskFaultInjectionFile] = {}
@@ -37,7 +37,7 @@ class HostDisks:
         """Return the path of the keeper's log if a FUSE server that is not older has died; otherwise ""."""
         since_ns = time.time_ns() - started_within_ns
         for volume in self.watched_volumes():
-            server = status.read(self._volume_path(volume))
+            server = status.read(self._volumes / volume)
             if server is None or server.started_ns < since_ns:
                 continue
             if not (server.is_served and status.is_file_locked(self._directory / status.RELAY_LOCK)):
@@ -84,23 +84,30 @@ class HostDisks:
 
     def seen_disk_calls(self, volume: str) -> list[tuple[DiskCallPattern, int]]:
         """Return each kind of call that a volume has seen, with its count. Paths are relative."""
-        return list(seen_calls.read(self._volume_path(volume)).items())
+        return list(seen_calls.read(self._volumes / volume).items())
 
     def cut_power(self, volume: str, model: DiskModel) -> status.FuseVolumeStatus | None:
         """Make a volume lose unsynced changes at its next mount. Return its counters; None if it has none."""
-        if (counters := status.read(self._volume_path(volume))) is not None:
-            status.mark_power_cut(self._volume_path(volume), model)
+        if (counters := status.read(self._volumes / volume)) is not None:
+            status.mark_power_cut(self._volumes / volume, model)
         return counters
 
     def lost_changes(self, volume: str, mount: int) -> status.LostChanges | None:
         """Return what a volume lost when a power failure ended a mount; None until its next mount."""
-        return status.changes_lost_in_power_failure(self._volume_path(volume), mount)
+        return status.changes_lost_in_power_failure(self._volumes / volume, mount)
 
-    def start_copying(self, from_s: float, until_s: float) -> None:
-        """Copy the data folders of the containers that start between these times from now."""
-        self.stop_copying()
-        self._is_copying, now_ns = True, time.monotonic_ns()
-        copies.request_copies(self._directory, now_ns + int(from_s * 1e9), now_ns + int(until_s * 1e9))
+    def copy_during(self, period: tuple[float, float] | None) -> None:
+        """Copy the data folders of the containers that start in a period, in seconds from now, or never.
+
+        This removes the earlier copies that nobody has taken.
+        """
+        self._is_copying = period is not None
+        (self._directory / copies.WANTED).unlink(missing_ok=True)
+        if (self._directory / copies.COPIES).exists():
+            shutil.rmtree(self._directory / copies.COPIES)
+        if period is not None:
+            now_ns, (from_s, until_s) = time.monotonic_ns(), period
+            copies.request_copies(self._directory, now_ns + int(from_s * 1e9), now_ns + int(until_s * 1e9))
 
     def take_copy(self) -> tuple[float, bytes] | None:
         """Remove one copy of a data folder, and return its age in seconds and its ZIP file."""
@@ -110,19 +117,9 @@ class HostDisks:
             return (time.monotonic_ns() - int(file.stem)) / 1e9, archive
         return None
 
-    def stop_copying(self) -> None:
-        """Make no more copies of data folders, and remove those that nobody has taken."""
-        self._is_copying = False
-        (self._directory / copies.WANTED).unlink(missing_ok=True)
-        if (self._directory / copies.COPIES).exists():
-            shutil.rmtree(self._directory / copies.COPIES)
-
     def close(self) -> None:
         """Remove the crash points, which would block their volumes. Faults end by themselves."""
         for point in list(self._crash_points):
             self.remove_crash_point(point)
         if self._is_copying:
-            self.stop_copying()
-
-    def _volume_path(self, name: str) -> Path:
-        return self._directory / "volumes" / name
+            self.copy_during(None)

@@ -19,7 +19,7 @@ def copy_data_folders(
     """Add the folders of all starts in ``period``, in seconds from now, to ``copies`` when the block ends."""
     try:
         for host in testbed.hosts.values():
-            host.disks.start_copying(*period)
+            host.disks.copy_during(period)
         yield
     finally:
         for host in testbed.hosts.values():
@@ -27,4 +27,4 @@ def copy_data_folders(
                 while (copy := host.disks.take_copy()) is not None:
                     age_s, archive = copy
                     copies.append(FolderCopy(testbed.now() - age_s, archive))
-                host.disks.stop_copying()
+                host.disks.copy_during(None)

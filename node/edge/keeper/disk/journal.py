@@ -15,7 +15,7 @@ from ....model.ext4 import FileWithUnsyncedChanges, WritebackState
 from ....model.torn_files import BLOCK_BYTES, UNDO_BYTES_MAX, FileVersion
 from . import transaction
 from .transaction import ZEROS, Entry, Owner, Record
-from .undo_log import UndoLog
+from .undo_log import COMMIT, UndoLog
 
 
 class Ext4JournalEmulator:
@@ -33,7 +33,7 @@ class Ext4JournalEmulator:
         """Commit the running transaction."""
         running = self._log.transaction
         if running.began_ns is not None:
-            self._log.record_journal_commit()
+            self._log.record_in_transaction([COMMIT])
             for inode in running.unlinked:
                 self._release(inode)
 

@@ -26,6 +26,7 @@ _HEAD = struct.Struct("<BQQI")
 _ENTRY, _START = struct.Struct("<QH"), struct.Struct("<q")
 _ORIGIN, _SIZE, _BLOCK, _EMPTIED, _SYNCED, _NAME, _NAMES_KEPT, _OWNED, _OWNERS_KEPT, _DECIDED = range(10)
 _REPLACING, _RESIZED, _FLUSHED, _UNCOMMITTED, _COMMITTED = range(10, 15)
+COMMIT = Record(_COMMITTED, 0)
 _FLUSH = struct.Struct("<Q?")
 _OVERHEAD_BYTES = 128
 """The memory for the bookkeeping of a block, or for a step of a size."""
@@ -68,7 +69,7 @@ class UndoLog:
         self._origin = _pack_record(_ORIGIN, 0, 0, origin)
         self._file = -1
         self._size = self._size_max = 0
-        self._load_from_file()
+        _load_from_file(self, directory, self._origin)
         self.compact_file()
 
     def close(self) -> None:
@@ -86,16 +87,11 @@ class UndoLog:
         return synced
 
     def record_in_transaction(self, records: Iterable[Record]) -> None:
-        """Add records to the running transaction of ext4's journal."""
+        """Add records to the running transaction of ext4's journal. The record COMMIT ends it."""
         if added := list(records):
             self._append_to_file(b"".join(_pack_record(*record) for record in added))
         for record in added:
-            self.transaction.apply(record)
-
-    def record_journal_commit(self) -> None:
-        """Record that ext4's journal has committed its running transaction."""
-        self._append_to_file(_pack_record(_COMMITTED, 0))
-        self.transaction = Transaction()
+            _apply_ext4_record(self, *record)
 
     def record_writeback(self, inode: int, flushed: WritebackState) -> None:
         """Record how much of a file ext4 would have written to the disk."""
@@ -192,24 +188,23 @@ class UndoLog:
             raise
         self._size += done
 
-    def _load_from_file(self) -> None:
-        try:
-            opened = os.open(
-                _NAME_OF_FILE, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=self._directory
-            )
-        except FileNotFoundError:
-            return
-        with open(opened, "rb") as file:
-            log = file.read(min(os.fstat(opened).st_size, FILE_BYTES_MAX))
-        at = len(self._origin) if log.startswith(self._origin) else len(log)
-        try:
-            while at + _HEAD.size <= len(log):
-                kind, inode, number, length = _HEAD.unpack_from(log, at)
-                at += _HEAD.size + length
-                if at <= len(log):
-                    _apply_record(self, kind, inode, number, log[at - length : at])
-        except (KeyError, struct.error):
-            raise OSError("its undo log is damaged: remove the volume") from None
+
+def _load_from_file(log: UndoLog, directory: int, origin: bytes) -> None:
+    try:
+        opened = os.open(_NAME_OF_FILE, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=directory)
+    except FileNotFoundError:
+        return
+    with open(opened, "rb") as file:
+        content = file.read(min(os.fstat(opened).st_size, FILE_BYTES_MAX))
+    at = len(origin) if content.startswith(origin) else len(content)
+    try:
+        while at + _HEAD.size <= len(content):
+            kind, inode, number, length = _HEAD.unpack_from(content, at)
+            at += _HEAD.size + length
+            if at <= len(content):
+                _apply_record(log, kind, inode, number, content[at - length : at])
+    except (KeyError, struct.error):
+        raise OSError("its undo log is damaged: remove the volume") from None
 
 
 def _encode_current_state(log: UndoLog) -> Iterator[bytes]:
