@@ -54,7 +54,7 @@ class ClusterPoller:
         ``wait_for_change(node_name, seconds_since_last_poll)``. Raises ClusterError.
         """
         self._is_passive, self._wait_for_change = is_passive, wait_for_change
-        self._has_news = asyncio.Event()
+        self._has_updates = asyncio.Event()
         self.cluster = require_running_cluster(name)
         self._journal, self._watched = journal, watched
         self._recorder = NodeStateRecorder(journal)
@@ -80,10 +80,10 @@ class ClusterPoller:
                 self._reconcile_tasks(self._desired_polling_tasks())
                 for walks in self._walks.values():
                     walks.record_completed_paths(time.monotonic())
-                self._has_news.clear()
+                self._has_updates.clear()
                 await asyncio.sleep(TICK_S)
                 if self._wait_for_change and not any(walks.has_open_paths for walks in self._walks.values()):
-                    await self._has_news.wait()
+                    await self._has_updates.wait()
         finally:
             tasks, self._tasks = self._tasks.values(), {}
             for task in tasks:
@@ -140,7 +140,7 @@ class ClusterPoller:
                 answer = await self._query_node(entry, client)
                 self._advance_clock()
                 self._record_response(node, answer)
-                self._has_news.set()
+                self._has_updates.set()
                 await asyncio.sleep(POLL_S if len(self.cluster.nodes) < MANY else POLL_MANY_S)
                 if self._wait_for_change:
                     await self._wait_for_change(node, time.monotonic() - asked_at)
@@ -198,7 +198,7 @@ class ClusterPoller:
                         async for caught, _ in answers:
                             offset_s = caught.wall_offset_s if self.cluster.is_remote else offset_s
                             walks.add_captured_frames(config.name, caught, offset_s, time.monotonic())
-                            self._has_news.set()
+                            self._has_updates.set()
                 await asyncio.sleep(POLL_MANY_S)
                 if self._wait_for_change:
                     await self._wait_for_change(config.name, POLL_MANY_S)
