@@ -40,13 +40,15 @@ BYTES_MAX = 160_000_000
 """The limit on the estimated memory of one search."""
 PLACE_BYTES = 280
 """The size of a stored _Place without its state and bit masks."""
+MEASURED_EVERY, SMALL_PLACE_BYTES = 7, 2000
+"""Measuring is slow, so a small place stands for this many places."""
 ITEM_BYTES = 48
 """The estimated size of each item of a collection state. A model may reallocate its items in each step."""
 PARTS_MAX = 4
 """Collections up to this length are measured item by item."""
 COMPARISONS_PER_STEP = 16
 """This many comparisons of places take about as long as one call to the model, and count as one step."""
-CACHED_MAX = 200
+CACHED_MAX = 1000
 """The maximum number of operations in the cached windows of a search.
 
 A depth-first search reuses only recent entries. More of them cost time in the garbage collector.
@@ -107,7 +109,7 @@ class LinearizationSearch:
         self._tried: dict[tuple[_Position, Hashable], tuple[int, ...]] = {}
         """The masks of unanswered operations with which each position and state was reached."""
         self._windows: dict[_Position, _Window] = {}
-        self._in_windows = 0
+        self._in_windows = self._prepaid_places = 0
         self._inert: dict[Hashable, int] = {}
         """For each state, a bit mask of the unanswered operations that are known not to change it."""
         self._steps_max = steps_max
@@ -158,7 +160,7 @@ class LinearizationSearch:
         while self._search_until_complete(math.inf):
             position, state, taken = self._stack.pop()
             yield state, taken
-            self._push_successors(position, state, taken)
+            self._try_unanswered_operations(position, state, taken, len(self._unanswered))
 
     def _reset_to(self, starts: Iterable[tuple[Hashable, int]]) -> None:
         self._equivalence_masks = _equivalence_masks(self._unanswered, self._model)
@@ -172,35 +174,32 @@ class LinearizationSearch:
         On success, the final search state stays on top of the stack. The search pauses, returning False, once
         it has taken ``pause_at`` steps. Raises SearchLimitExceeded.
         """
-        stack, last = self._stack, len(self._answered)
-        while stack and self.steps <= pause_at:
-            if stack[-1][0] == last:
+        stack, last, windows = self._stack, len(self._answered), self._windows
+        step, push, limit = self._model.step, self._push_if_new, min(pause_at, self._steps_max)
+        while stack and self.steps <= limit:
+            position, state, taken = place = stack.pop()
+            if position == last:
+                stack.append(place)
                 return True
-            self._push_successors(*stack.pop())
-        return False
-
-    def _push_successors(self, position: _Position, state: Hashable, taken: int) -> None:
-        """Push each way to extend a partial linearization onto the search stack, the most promising last.
-
-        Raises SearchLimitExceeded.
-        """
-        reads, writes, begun = self._windows.get(position) or self._compute_next_candidates(position)
-        step, fitting = self._model.step, 0
-        for operation, bit in reads:
-            if step(state, operation) is not IMPOSSIBLE:
-                fitting |= bit
-        if fitting:
-            self.steps += len(reads)
-            self._push_if_new(_skip_linearized_prefix(position | fitting), state, taken)
-        else:
-            self.steps += len(reads) + len(writes)
+            reads, writes, begun = windows.get(position) or self._compute_next_candidates(position)
+            if reads:
+                self.steps += len(reads)
+                fitting = 0
+                for operation, bit in reads:
+                    if step(state, operation) is not IMPOSSIBLE:
+                        fitting |= bit
+                if fitting:
+                    push(_skip_linearized_prefix(position | fitting), state, taken)
+                    continue
+            self.steps += len(writes)
             if begun:
                 self._try_unanswered_operations(position, state, taken, begun)
-            for operation, following in writes:
+            for operation, following in writes:  # the most promising comes last, and so on top
                 if (after := step(state, operation)) is not IMPOSSIBLE:
-                    self._push_if_new(following, after, taken)
+                    push(following, after, taken)
         if self.steps > self._steps_max:
             raise SearchLimitExceeded
+        return False
 
     def _try_unanswered_operations(
         self, position: _Position, state: Hashable, taken: int, begun: int
@@ -233,15 +232,21 @@ class LinearizationSearch:
         ``taken`` is a bit mask of the unanswered operations that it uses. It is redundant if the same
         position and state were already reached with a subset of these. Raises SearchMemoryLimitExceeded.
         """
-        key = position, state
-        if before := self._tried.get(key, ()):
+        masks = (taken,)
+        before = self._tried.setdefault((position, state), masks)
+        if before is not masks:
             self.steps += len(before) // COMPARISONS_PER_STEP
             for other in before:
                 if other & taken == other:
                     return
-        self._tried[key] = (taken, *before)
+            self._tried[position, state] = masks + before
         self._stack.append((position, state, taken))
-        self.size += PLACE_BYTES + (position.bit_length() + taken.bit_length()) // 7 + _estimate_size(state)
+        if self._prepaid_places:
+            self._prepaid_places -= 1
+            return
+        size = PLACE_BYTES + (position.bit_length() + taken.bit_length()) // 7 + _estimate_size(state)
+        self._prepaid_places = MEASURED_EVERY - 1 if size < SMALL_PLACE_BYTES else 0
+        self.size += size * (1 + self._prepaid_places)
         if self.size > BYTES_MAX:
             raise SearchMemoryLimitExceeded
 
@@ -270,7 +275,8 @@ class LinearizationSearch:
         self.steps += (position >> INDEX_BITS).bit_length() // COMPARISONS_PER_STEP
         self.explained_until = max(self.explained_until, deadline)
         if self._in_windows >= CACHED_MAX:
-            self._windows, self._in_windows = {}, 0
+            self._windows.clear()
+            self._in_windows = 0
         self._in_windows += len(reads) + len(writes)
         begun = bisect_right(self._unanswered, deadline, key=_BEGIN)
         window = self._windows[position] = reads, writes, begun
