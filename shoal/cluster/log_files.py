@@ -19,11 +19,12 @@ from pathlib import Path
 
 from shoal.cluster import processes
 from shoal.node.config import NodeConfig
+from shoal.node.edge.keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
 from shoal.node.edge.telemetry.log_output import OLDER, STANDARD_OUTPUT
 
 LOG_BYTES_MAX = 10 * 1024 * 1024
 """The largest size of a log; one older file of the same size is kept beside it."""
-POLL_S = 1.0
+POLL_S = 15.0 if is_guest_kernel() else 1.0  # a guest's system calls are costly
 """The interval between size checks, during which a log can exceed the limit."""
 INHERITED = ("supervisor.log", "broker.log", "etcd*/etcd.log", "*/output.log")
 
