@@ -15,18 +15,17 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from shoal.judge.verdict import Line
+from shoal.judge.verdict import Finding, Line
 from shoal.scenario.results.causes import Suspect, describe_period, harm_of, suspects_of, with_cause
-from shoal.scenario.results.outcomes import WORKS_AGAIN
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.variant import FaultSelection
-from shoal.search.failures import signature
+from shoal.search.failures import FailureSignature, signature
 
 RUNS_MAX = 14
 FAULTLESS_RUNS = 3
 TOGETHER_S = 0.2
 AFTERMATH_S = 1.0
-"""How long after a fault's end a report looks, if the first sign of trouble came before that fault."""
+"""How long after its cause's end a report looks at an outage. Until that end, the outage is no surprise."""
 NOT_SEARCHED = ("step", "invariant", "crash")
 """A step can expect the effect of a fault, and the other two are about Shoal's own swarm."""
 
@@ -57,13 +56,20 @@ def with_cause_from_runs(result: Result, printed: Sequence[Line], play: PlaySele
         return result
     except _NotShown as reason:
         return with_cause(result, harm, None, f"{period}{reason}", printed)
-    if cause.began > harm.seen_at:
+    if cause.ended > harm.seen_at:
         harm = replace(harm, seen_at=min(harm.until, cause.ended + AFTERMATH_S))
     harm = replace(harm, since=max(harm.since, cause.began))
     return with_cause(result, harm, cause, f"The cause: {cause}. {proof}", printed)
 
 
+def _symptom(finding: Finding) -> FailureSignature:
+    """Return what must recur. Which check reports an outage depends on when the last fault ended."""
+    return signature(finding)._replace(cause="") if finding.kind == "recovery" else signature(finding)
+
+
 class _CauseSearch:
+    """Plays the runs for one finding, each at most once."""
+
     def __init__(self, result: Result, play: PlaySelection) -> None:
         self._play = play
         self._finding, self._faults = result.verdict.findings[0], suspects_of(result)
@@ -133,17 +139,16 @@ class _CauseSearch:
 
     def _fails_with(self, faults: Sequence[Suspect], seed: int = 0) -> bool:
         findings = self._run_with(faults, seed).verdict.findings
-        return signature(self._finding) in map(signature, findings)
+        return _symptom(self._finding) in map(_symptom, findings)
 
     def _holds_with(self, faults: Sequence[Suspect]) -> bool:
         """Return whether the violated check holds. A run that could not make it clears no fault."""
         run, wanted = self._run_with(faults, 0), (self._check.check, self._check.subject, "held")
-        if not faults and self._finding.kind == "recovery" and not run.verdict.findings:
-            # A recovery cannot be checked without a fault.
-            return run.passed or any(
-                (check.check, check.state) == (WORKS_AGAIN, "held") for check in run.checks
-            )
-        return run.passed or any((check.check, check.subject, check.state) == wanted for check in run.checks)
+        if run.passed or any((check.check, check.subject, check.state) == wanted for check in run.checks):
+            return True
+        # Without a fault, the key `recovery` leaves a workload undecided, even if it has lost nothing.
+        losses = [workload.lost for workload in run.workloads if workload.name == self._finding.subject]
+        return not faults and not run.verdict.findings and losses == [0]
 
     def _run_with(self, faults: Sequence[Suspect], seed: int) -> Result:
         key = tuple(faults), seed

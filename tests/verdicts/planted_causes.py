@@ -46,6 +46,8 @@ class PlantedStore:
     def scenario(self):
         workload = {"from": "db", "model": "set", "client": ["client"], "add": "{value}", "read": "read"}
         workload |= {"clients": self.clients, "every": "200ms", "settle": "1s"}
+        if self.clients > 1:
+            workload["recovery"] = "1s"
         containers = {
             "db": {"on": "node-1", "command": ["server"]},
             "other": {"on": "node-1", "command": ["sleep", "999"]},

@@ -33,6 +33,12 @@ def test_one_run_names_only_a_fault_that_fits_the_loss(behaviour, named):
     assert store_with_three_kills(behaviour).named_by_evidence() == named
 
 
+def test_the_first_fault_is_named_although_no_recovery_is_checked_without_it():
+    store = store_with_three_kills("forgets the oldest")
+    store.timeline, store.cause, store.clients = store.timeline[1:], [0], 2
+    assert store.named_by_runs() == "right"
+
+
 def test_the_events_and_the_logs_are_those_of_the_harm():
     evidence = store_with_three_kills("forgets all").output().partition("What happened before:")[2]
     assert 'The cause: "docker kill db for 900ms" at 3.0 s' in evidence
