@@ -120,6 +120,5 @@ if __name__ == "__main__":
     for name in WITH_CAUSE + WITHOUT_CAUSE:
         stores = [PlantedStore(name, seed) for seed in range(int(sys.argv[1]))]
         evidence = Counter(store.named_by_evidence() for store in stores)
-        print(
-            f"{name}: evidence {dict(evidence)}, runs {dict(Counter(map(PlantedStore.named_by_runs, stores)))}"
-        )
+        runs = Counter(store.named_by_runs() for store in stores)
+        print(f"{name}: evidence {dict(evidence)}, runs {dict(runs)}")

@@ -39,6 +39,12 @@ def test_the_first_fault_is_named_although_no_recovery_is_checked_without_it():
     assert store.named_by_runs() == "right"
 
 
+def test_writes_that_resume_in_time_and_then_break_for_good_fail_the_run():
+    store = store_with_three_kills("breaks by itself")
+    store.clients, store.by_itself_s = 2, 7
+    assert store.named_by_runs() == "none"
+
+
 def test_the_events_and_the_logs_are_those_of_the_harm():
     evidence = store_with_three_kills("forgets all").output().partition("What happened before:")[2]
     assert 'The cause: "docker kill db for 900ms" at 3.0 s' in evidence

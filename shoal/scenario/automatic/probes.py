@@ -190,7 +190,9 @@ class RecoveryProber:
         )
         if recording.stopped or not any(attempt.ok for attempt in writes.attempts):
             return []  # then the check of its history is unchecked, and says why
-        outcomes = [await self._repeat(writes, write)] if spec.recovery is None else []
+        # The key `recovery` has its own finding, but it cannot see writes that resume and then break again.
+        is_left_to_key = spec.recovery is not None and (writes.attempts[-1].ok or recording.recovery.findings)
+        outcomes = [] if is_left_to_key else [await self._repeat(writes, write)]
         return [*outcomes, *(reads.outcome() for reads in checks_of_reads(writes, recording.operations))]
 
     async def _repeat(self, check: TrafficCheck, attempt: Callable[[], Awaitable[Attempt]]) -> CheckOutcome:

@@ -13,7 +13,6 @@ from dataclasses import dataclass, replace
 from msgspec import structs
 
 from shoal.judge.verdict import Finding, Harm, Line
-from shoal.scenario.models.base import confirmed_writes
 from shoal.scenario.results.fault_effects import FaultEffect, counted
 from shoal.scenario.results.output_excerpt import finding_with_recent_output, unusual_output_after_faults
 from shoal.scenario.results.result import Result
@@ -111,7 +110,8 @@ def _can_explain(fault: Suspect, result: Result, harm: Harm) -> bool:
 
 def _lacks_last_write(workload: WorkloadResult, at: float) -> bool:
     """Return whether the last write before a time is lost, or a write that overlaps it."""
-    writes = [write for write in confirmed_writes(workload.operations) if write.ended <= at + INSTANT_S]
+    confirmed = (call for call in workload.operations if (call.kind, call.outcome) == ("write", "ok"))
+    writes = [write for write in confirmed if write.ended <= at + INSTANT_S]
     last_began = max((write.began for write in writes), default=math.inf)
     return any(write.is_lost and write.ended >= last_began for write in writes)
 
