@@ -107,7 +107,7 @@ class CrashPointChooser:
 
     def __init__(self, wanted: CrashPointSpec, rng: random.Random, known_sites: int) -> None:
         self._wanted, self._rng = wanted, rng
-        self._when = wanted.when or rng.choice(MOMENTS)
+        self._when: When = rng.choice(MOMENTS) if wanted.when is None else wanted.when
         self._tried = frozenset(wanted.tried or ())
         ranks = known_sites + 1 if known_sites else DEFAULT_RANKS
         self._rank = rng.randint(1, ranks)

@@ -23,13 +23,14 @@ SWEEP_PERIOD = 5
 """The seeds 0, 5, 10 and so on are sweeps, so a search begins with one."""
 NETWORK_RATE = 0.5
 NETWORK_SHARES: dict[RecipeKind, float] = {kind: share / 5 for kind, share in SHARES.items()} | {
-    "partition": 0.9, "pause": 0.7, "one-way": 0.4, "bridge": 0.3, "delay": 0.4, "loss": 0.3,
+    "partition": 0.9, "pause": 0.7, "one-way": 0.4, "bridge": 0.3, "delay": 0.4, "loss": 0.3, "kill": 0.4,
 }  # fmt: skip
 ISOLATING: tuple[RecipeKind, ...] = ("partition", "one-way", "pause")
 FAILOVER_SHARES = (0.0, 0.3, 0.6, 0.9)
 """The possible shares of a seed's time that go to failovers. Faults of fixed durations get the rest."""
 AIM_RATE = 0.7
-PAUSE_WITH_CUT_RATE = 0.6
+PAUSE_WITH_CUT_RATE, KILL_IN_CUT_RATE = 0.6, 0.6
+KILL_AFTER_S = (0.1, 1.0)
 LINGER_S = (0.2, 3.0)
 """Bounds for how long a fault goes on after the failover."""
 CALM_S = 2.0
@@ -83,6 +84,7 @@ class NetworkFaultGenerator(CommonRecipeFaultGenerator):
         """Take one member away until the others have confirmed a write.
 
         A member that is both paused and cut off wakes up first. It then has not heard of its successor.
+        Members that are killed during the cut must remember what they had promised it.
         """
         rng, chaos, at = self._rng, self._chaos, round_to_milliseconds(at_s)
         kinds = [kind for kind in self.kinds if kind in ISOLATING]
@@ -92,11 +94,15 @@ class NetworkFaultGenerator(CommonRecipeFaultGenerator):
         faults: list[model.AnyStep] = []
         if kind != "pause":
             faults.append(replace(self._cut_off(target, at, lasts, one_way=kind == "one-way"), id="cut"))
-        if kind == "pause" or ("pause" in kinds and rng.random() < PAUSE_WITH_CUT_RATE):
+        kills = kind != "pause" and "kill" in self.kinds and rng.random() < KILL_IN_CUT_RATE
+        if kind == "pause" or ("pause" in kinds and not kills and rng.random() < PAUSE_WITH_CUT_RATE):
             where: dict[str, Any] = {"node" if chaos.nodes else "container": target}
             faults.append(model.PauseStep(at=at, id="pause", lasts=lasts, optional=True, **where))
         yield from self._wait_for_write_step(at)
         yield from faults
+        if kills and (kill := self._random_fault_of_kinds(["kill"], at + rng.uniform(*KILL_AFTER_S))):
+            yield kill
+            at = Seconds(kill.at + model.fault_duration_of(kill))
         at = round_to_milliseconds(at + max(SHORTEST_S, chaos.lasts_s[0]))
         yield model.WaitStep(at=at, until=model.FAILOVER, within=lasts, optional=True)
         for fault in reversed(faults):
