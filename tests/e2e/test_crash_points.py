@@ -180,3 +180,18 @@ def test_a_finding_says_if_it_needs_the_strict_model(cluster: None, disk: str) -
         assert "needs the strict disk model: to see whether ext4 is affected, add `disk: ext4`" in str(
             result.verdict
         )
+
+
+def test_a_sweep_crashes_once_at_each_point_of_the_running_program(cluster: None) -> None:
+    program = """
+import os, time
+log = os.open("/data/log", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+while True: os.write(log, b"x"); os.fsync(log); time.sleep(0.05)
+"""
+    db = {"on": "node-1", "image": "python", "command": ["python", "-c", program], "data": "/data"}
+    chaos = {"containers": ["db"], "disk": "ext4", "until": "4s"}
+    scenario = {"title": "t", "nodes": 1, "containers": {"db": db}, "chaos": [chaos]}
+    result = play(parse(json.dumps(scenario)), NAME)
+    points = [point for fault in result.faults for point in re.findall(r"just (\w+ \w+)", fault.what)]
+    assert len(points) == len(set(points)) == len(result.coverage.hit_points)
+    assert {*points} >= {"before write", "after write", "before sync", "after sync"}

@@ -67,11 +67,11 @@ def _validate_with_project_containers(
     """Validate a scenario with its Compose project's containers added. Yield (path, message) per error."""
     replicas = replica_names(project)
     whole = project.add_networks_and_client_container(expand_replica_patterns(scenario, replicas))
-    own = dict(
-        item
+    own = {
+        name: replace(container, image="host")  # with the default image, it would count as a stub program
         for service in project.services_in_dependency_order
-        for item in project.containers_of(service).items()
-    )
+        for name, container in project.containers_of(service).items()
+    }
     whole = replace(
         whole, compose="", finding=None, variables={}, place={}, data={}, containers=own | whole.containers
     )

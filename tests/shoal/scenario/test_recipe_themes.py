@@ -5,13 +5,14 @@ import random
 import pytest
 
 from shoal.node.model.crash_points import CrashPointChooser, CrashPointSpec, DiskCallPattern
+from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.results.coverage import Coverage
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.search.seeds import SearchOptions, SeedSearch
 from shoal.simulator.play import play
-from tests.shoal.scenario.test_recipe import MEMBERS, kills, variants
+from tests.shoal.scenario.test_recipe import MEMBERS, PROJECT, kills, variants
 
 REGISTER = "model: register, write: 'w {value}', read: r"
 THREE = """
@@ -101,6 +102,15 @@ def test_every_fifth_seed_is_a_sweep_and_every_second_sweep_keeps_the_power_on()
         if any(kill.point and kill.point.sweep for kill in kills(variant))
     }
     assert sweeps == {0: True, 5: False, 10: True}
+
+
+def test_the_services_of_a_project_can_have_the_strict_disk():
+    scenario = parse(PROJECT % (REGISTER, f"{MEMBERS}, disk: strict, with: [full-disk]"))
+    services = {name: {"image": "postgres", "networks": {"default": None}} for name in ("n1", "n2", "n3")}
+    compose = {"name": "p", "services": services, "networks": {"default": {"name": "p_default"}}}
+    assert not list(
+        DeployableComposeProject.from_compose_model(compose, scenario).find_scenario_errors(scenario)
+    )
 
 
 def test_a_sweep_hits_each_point_once():
