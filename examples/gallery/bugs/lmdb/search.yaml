@@ -1,4 +1,5 @@
 # A control: LMDB is durable with its defaults, so every seed must pass.
+# A failure here is a false alarm of Shoal, until it is shown on a real disk.
 # This gets the build for the variable BUILD, and searches it:
 #     make explore BUGS=lmdb
 title: LMDB

@@ -1,4 +1,5 @@
 # A control: SQLite is durable with these settings, so every seed must pass.
+# A failure here is a false alarm of Shoal, until it is shown on a real disk.
 # This gets the build for the variable BUILD, and searches it:
 #     make explore BUGS=sqlite
 title: SQLite with a WAL, and with a rollback journal
