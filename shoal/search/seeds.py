@@ -13,6 +13,8 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from typing import Any, Generic
 
+import msgspec
+
 from shoal.judge.values import counted
 from shoal.judge.verdict import EXIT_CODES
 from shoal.report.seeds import VerdictTally
@@ -104,7 +106,7 @@ class SeedSearch(Generic[RunT]):
             self._faults_on_working += on_working
             self._faults += faults
             if run.coverage and run.verdict.word != "undecided":
-                self.coverage = (self.coverage or Coverage()) + run.coverage
+                self.coverage = self.coverage + run.coverage if self.coverage else run.coverage
 
     @property
     def run_count(self) -> int:
@@ -160,7 +162,7 @@ class SeedSearch(Generic[RunT]):
             "took_s": round(self.took_s, 3),
             "random_faults": self._faults,
             "met_working_system": self._faults_on_working,
-            "coverage": self.coverage.as_json() if self.coverage else None,
+            "coverage": msgspec.to_builtins(self.coverage),
             "unreached": [assertion.message for assertion in self.assertions.unreached_assertions()],
             "failures": [
                 {

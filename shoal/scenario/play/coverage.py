@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import bisect
 from collections.abc import Iterator, Sequence
+from typing import get_args
 
 from shoal.node.chaos.faults import Direction
 from shoal.node.errors import NodeError
@@ -11,14 +12,17 @@ from shoal.node.model.crash_points import MOMENTS, SITES_MAX
 from shoal.scenario.faults.record import Fault
 from shoal.scenario.models.base import confirmed_writes
 from shoal.scenario.play.run import Run
-from shoal.scenario.results.coverage import STRICT_DISK, Coverage
+from shoal.scenario.results.coverage import Coverage
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema import model
+from shoal.scenario.schema.chaos_kinds import ChaosKind
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.validation.recipe_kinds import container_has_data_folder
 from shoal.scenario.worlds.testbed import Unsupported
 
+STRICT_DISK = "the strict disk"
+KINDS: tuple[str, ...] = (*(kind for kind in get_args(ChaosKind) if kind != "auto"), STRICT_DISK)
 INJECTION_S = 0.05
 """A write this soon after the start of a fault does not count, because the fault may not yet be in force."""
 
@@ -35,8 +39,10 @@ async def measure_coverage(run: Run, result: Result) -> Coverage | None:
     hit = tuple(run.lifecycle.tried_points.names)
     seen, may_lack_points = await _seen_points(run)
     went_on = list(_progress_without_members(run, result, effective, variant.targets))
+    kinds = _kinds_of_faults(drawn)
     return Coverage(
-        drawn_kinds=_kinds_of_faults(drawn),
+        drawn_kinds=kinds,
+        never_drawn=tuple(kind for kind in KINDS if kind not in kinds),
         effective_kinds=_kinds_of_faults(effective),
         seen_points=tuple(dict.fromkeys((*seen, *hit))),
         hit_points=hit,

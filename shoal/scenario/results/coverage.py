@@ -3,15 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any, get_args
 
 import msgspec
 
 from shoal.judge.values import counted
-from shoal.scenario.schema.chaos_kinds import ChaosKind
 
-STRICT_DISK = "the strict disk"
-KINDS: tuple[str, ...] = (*(kind for kind in get_args(ChaosKind) if kind != "auto"), STRICT_DISK)
 POINTS_MAX = 10_000
 """How many crash points a search tells apart."""
 SHOWN_MAX = 3
@@ -21,6 +17,8 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
     """What random faults have covered. The sum of two is the coverage of both runs."""
 
     drawn_kinds: tuple[str, ...] = ()
+    never_drawn: tuple[str, ...] = ()
+    """The other kinds that `chaos` has."""
     effective_kinds: tuple[str, ...] = ()
     """The kinds of the faults that touched something."""
     seen_points: tuple[str, ...] = ()
@@ -37,6 +35,7 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
         seen, hit = _union(self.seen_points, other.seen_points), {*self.hit_points, *other.hit_points}
         return Coverage(
             drawn_kinds=_union(self.drawn_kinds, other.drawn_kinds),
+            never_drawn=tuple(kind for kind in self.never_drawn if kind in other.never_drawn),
             effective_kinds=_union(self.effective_kinds, other.effective_kinds),
             seen_points=seen[:POINTS_MAX],
             hit_points=tuple(point for point in seen[:POINTS_MAX] if point in hit),
@@ -45,11 +44,6 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
             absences=self.absences + other.absences,
             went_on=self.went_on + other.went_on,
         )
-
-    @property
-    def never_drawn(self) -> list[str]:
-        """The kinds of fault that `chaos` has, and that did not occur."""
-        return [kind for kind in KINDS if kind not in self.drawn_kinds]
 
     def summary_lines(self) -> Iterator[str]:
         """Yield the sentences for the summary of a search."""
@@ -64,10 +58,6 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
             yield f"Drawn, but touched nothing: {', '.join(idle)}."
         if self.never_drawn:
             yield f"Never drawn: {', '.join(self.never_drawn)}."
-
-    def as_json(self) -> dict[str, Any]:
-        """Return the coverage as --json prints it for a search."""
-        return {**msgspec.to_builtins(self), "never_drawn": self.never_drawn}
 
     def _describe_points(self) -> str:
         least, hit = "at least " if self.may_lack_points else "", set(self.hit_points)
