@@ -72,6 +72,8 @@ def found_after(swarm: shoal.Swarm, name: str, point: dict, program: str = SAVES
     ("when", "call", "found"),
     [
         ("after", "create", "new.17="),
+        ("before", "write", "new.17="),
+        ("after", "write", "new.17=abc"),
         ("before", "truncate", "new.17=abc"),
         ("before", "rename", "new.17=a"),
         ("after", "rename", "state=a"),
@@ -146,7 +148,7 @@ while True:
 
 @pytest.mark.parametrize("disk", ["strict", "ext4"])
 @pytest.mark.alone
-def test_a_finding_names_its_point_and_says_if_it_needs_the_strict_model(cluster: None, disk: str) -> None:
+def test_a_finding_says_if_it_needs_the_strict_model(cluster: None, disk: str) -> None:
     point = {"when": "after", "call": "sync", "nth": 2, "within": f"{TIMEOUT_S}s"}
     program = ["python", "-c", REPLACES_WITHOUT_SYNC]
     scenario = {
@@ -174,7 +176,22 @@ def test_a_finding_names_its_point_and_says_if_it_needs_the_strict_model(cluster
     if disk == "ext4":
         assert result.passed, result.verdict
     else:
-        assert "just after sync 2 of /data" in str(result.verdict)
+        assert "just after sync 2 of /data" in result.faults[0].what
         assert "needs the strict disk model: to see whether ext4 is affected, add `disk: ext4`" in str(
             result.verdict
         )
+
+
+def test_a_sweep_crashes_once_at_each_point_of_the_running_program(cluster: None) -> None:
+    program = """
+import os, time
+log = os.open("/data/log", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+while True: os.write(log, b"x"); os.fsync(log); time.sleep(0.05)
+"""
+    db = {"on": "node-1", "image": "python", "command": ["python", "-c", program], "data": "/data"}
+    chaos = {"containers": ["db"], "disk": "ext4", "until": "4s"}
+    scenario = {"title": "t", "nodes": 1, "containers": {"db": db}, "chaos": [chaos]}
+    result = play(parse(json.dumps(scenario)), NAME)
+    points = [point for fault in result.faults for point in re.findall(r"just (\w+ \w+)", fault.what)]
+    assert len(points) == len(set(points)) == len(result.coverage.hit_points)
+    assert {*points} >= {"before write", "after write", "before sync", "after sync"}

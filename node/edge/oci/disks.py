@@ -6,14 +6,15 @@ In the code, a "watched" volume is a volume that has such a FUSE mount.
 from __future__ import annotations
 
 import asyncio
+import socket
 import sys
 from pathlib import Path, PurePosixPath
 
 from ...errors import Failed, InvalidParameter
 from ...model.container import ContainerRecord
 from ...model.mount import DATA_LABEL, MountPoint
-from ..keeper.disk import status
-from ..keeper.disk.requests import DiskRequestHandlers
+from ..keeper.disk import copies, status
+from ..keeper.disk.requests import MOUNTED, DiskRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
 
 WATCHED_MAX = 64
@@ -61,6 +62,8 @@ class DataFolderFuseMounter:
                     volume := self._local_volume_directory(mount)
                 ):
                     await self._mount_despite_cancellation(keeper, volume)
+                    if copies.is_copy_wanted(self._volumes.parent):
+                        await _copy_volume(keeper, volume, f"{container.name}{mount.destination}")
 
     async def unmount(self, volume: Path) -> None:
         """Unmount the FUSE server of a volume that is being removed, if it has one."""
@@ -94,7 +97,31 @@ class DataFolderFuseMounter:
             if sum(owner is keeper for owner in self._mounted.values()) >= WATCHED_MAX:
                 raise Failed(f"a host watches at most {WATCHED_MAX} data folders: remove some volumes first")
             try:
-                await keeper.call_with_descriptors(DiskRequestHandlers.watch, (), None, volume=str(volume))
+                await watch_volume(keeper, volume)
             except KeeperError as error:
                 raise Failed(str(error)) from None
             self._mounted[volume] = keeper
+
+
+async def _copy_volume(keeper: KeeperClient, volume: Path, name: str) -> None:
+    try:
+        await keeper.call_with_descriptors(
+            DiskRequestHandlers.copy_volume, (), None, volume=str(volume), name=name
+        )
+    except KeeperError as error:  # the container must start all the same
+        sys.stderr.write(f"the data folder {name} could not be copied: {error}\n")
+
+
+async def watch_volume(keeper: KeeperClient, volume: Path) -> None:
+    """Have the keeper mount a FUSE server over a volume, and wait until it has. Raises KeeperError."""
+    ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+    with ours:
+        with theirs:
+            await keeper.call_with_descriptors(
+                DiskRequestHandlers.watch, [theirs.fileno()], None, volume=str(volume)
+            )
+        ours.setblocking(False)
+        answer = await asyncio.get_running_loop().sock_recv(ours, 4096)
+    if answer != MOUNTED:
+        reason = answer.decode(errors="replace") or "its server has ended: see keeper.log"
+        raise KeeperError(f"the volume {volume.name} cannot be watched: {reason}")

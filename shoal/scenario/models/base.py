@@ -46,10 +46,14 @@ class WorkloadModel:
     """Whether the system must start empty. If not, clients read only after a confirmed write."""
     has_own_values: ClassVar[bool] = True
     """Whether each write has a unique value, which its command must take as `{value}`."""
+    allows_readers: ClassVar[bool] = False
+    """Whether some clients may do nothing but read."""
     read_takes: ClassVar[bool] = False
     """Whether a read removes what it returns."""
     write_replaces: ClassVar[bool] = False
     """Whether a write hides the earlier writes of its key."""
+    has_checkups: ClassVar[bool] = False
+    """Whether one read returns all writes, so that a read after each recovery can date a loss."""
     prints_counts: ClassVar[bool] = False
     """Whether a write usually answers with the new size."""
 
@@ -83,6 +87,10 @@ class WorkloadModel:
         if (self.latest is not None or self.begins_empty) and self._rng.random() < self._reads:
             return Request(self.read)
         return self.write(None)
+
+    def choose_next_read(self) -> Request | None:
+        """Choose the next operation of a client that only reads; None if there is nothing to read yet."""
+        return Request(self.read)
 
     def kind_of(self, function: str, argument: Any) -> Kind:
         """Classify the operation named ``function`` as either "read" or "write"."""

@@ -20,6 +20,7 @@ from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.models.base import Request
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.workload.checkups import CheckupReader
 from shoal.scenario.workload.operations import NEW_KEY, Client, OperationRunner
 from shoal.scenario.workload.programs import (
     ClientStartThrottle,
@@ -63,6 +64,7 @@ class WorkloadRunner:
         self._operations = OperationRunner(
             self._recording, testbed.now, self._pause_between_statements if spec.pause else None
         )
+        self._checkups = CheckupReader(self._recording, faults, testbed.now)
         self._clients: dict[str, Client] = {}
         self._starts = {container: ClientStartThrottle(testbed) for container in spec.source_containers}
         self._is_stopping, self._has_stopped, self._is_over = (
@@ -87,12 +89,12 @@ class WorkloadRunner:
             self._recording.name = f"{self.spec.name} ({twins + 1})"
 
     async def run_clients(
-        self, all_clients: Callable[[], int], confirmed: Callable[[float], None] = lambda _: None
+        self, all_clients: Callable[[], int], confirmed: Callable[[float, str], None] = lambda *_: None
     ) -> None:
         """Run the workload's clients until ``stop_and_do_final_reads`` is called.
 
         The callback ``all_clients`` returns the number of clients in all workloads of the run. The callback
-        ``confirmed`` is called after each successful write, with the time at which the write began.
+        ``confirmed`` is called after each successful write, with its start time and its client's container.
         """
         try:
             try:
@@ -100,7 +102,7 @@ class WorkloadRunner:
                     await self._check_initially_empty()
                 containers = [
                     name
-                    for _ in range(self.spec.clients_per_container)
+                    for _ in range(self.spec.clients_per_container + (self.spec.readers or 0))
                     for name in self.spec.source_containers
                 ]
                 await asyncio.gather(
@@ -177,14 +179,15 @@ class WorkloadRunner:
             )
 
     async def _run_client(
-        self, number: int, container: str, all_clients: Callable[[], int], confirmed: Callable[[float], None]
+        self,
+        number: int,
+        container: str,
+        all_clients: Callable[[], int],
+        confirmed: Callable[[float, str], None],
     ) -> None:
         spec = self.spec
-        name = (
-            f"{container}/{number // len(spec.source_containers) + 1}"
-            if spec.clients_per_container > 1
-            else container
-        )
+        place = number // len(spec.source_containers) + 1
+        name = f"{container}/{place}" if spec.clients_per_container > 1 or spec.readers else container
         client, every_s = self._get_or_create_client(name, container), spec.every_s
         at = self._testbed.now() + every_s * number / spec.client_count
         while await self._wait_until_next_operation(at):
@@ -194,12 +197,19 @@ class WorkloadRunner:
             ) and hanging >= OPEN_MAX // all_clients():
                 self._recording.notes[PAUSED] = None
                 at = max(at, self._testbed.now() + ROUND_S / 10)
+            elif place > spec.clients_per_container:
+                if read := self._model.choose_next_read():
+                    await self._operations.send_and_record(client, read)
             else:
                 operation = await self._operations.send_and_record(
                     client, self._model.choose_next_operation(name)
                 )
                 if (operation.kind, operation.outcome) == ("write", "ok"):
-                    confirmed(operation.began)
+                    # A fault that waits for a write must not cut a checkup short, so it gets the next write.
+                    if await self._checkups.read_if_due(client):
+                        at = self._testbed.now()
+                    elif not self._checkups.in_flight:
+                        confirmed(operation.began, container)
 
     async def _check_initially_empty(self) -> None:
         """Read the system before the first write, and stop the workload if it holds data of an earlier run.

@@ -12,6 +12,7 @@ from shoal.judge import Finding, Operation, Verdict
 from shoal.judge.by_model.final_reads import count_repeated_values
 from shoal.judge.by_model.table import judge
 from shoal.judge.by_model.terms import FinalState, JudgeOptions, MissingWrites, ModelVerdict
+from shoal.judge.verdict import Harm
 from shoal.scenario.models.base import confirmed_writes
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.fault_effects import counted
@@ -23,6 +24,7 @@ from shoal.scenario.results.workload_result import (
     periods_without_success,
     with_isolation_anomalies,
 )
+from shoal.scenario.workload.checkups import time_of_loss
 from shoal.scenario.workload.recording import WorkloadRecording
 
 
@@ -33,7 +35,7 @@ def judge_workload(recording: WorkloadRecording) -> WorkloadResult:
     history, terms, ending = build_judge_inputs(spec.model, recording.operations, basis)
     judged = judge(spec.model, history, terms, ending)
     findings = [_as_scenario_finding(finding, recording.name) for finding in judged.headlines]
-    findings += recording.recovery.findings
+    findings += (_with_start_of_outage(finding, recording) for finding in recording.recovery.findings)
     undecided = list(_undecided_reasons(recording, confirmed))
     if ending is not None or not undecided:  # else the judge only repeats that the history is too short
         undecided += judged.verdict.undecided
@@ -42,6 +44,8 @@ def judge_workload(recording: WorkloadRecording) -> WorkloadResult:
         undecided = recording.model.insufficient_coverage_reasons(recording.operations)
 
     operations = tuple(_operations_for_report(recording, judged.lost))
+    if lost := [operation for operation in operations if operation.is_lost]:  # a loss is the first headline
+        findings[0] = dataclasses.replace(findings[0], harm=time_of_loss(recording, lost, findings[0].at))
     outages = tuple(periods_without_success(operations, spec.every_s))
     sentence = _summary_sentence(recording, judged, undecided)
     if confirmed:
@@ -114,6 +118,16 @@ def _as_scenario_finding(finding: Finding, name: str) -> Finding:
     if finding.kind == "replicas differ":
         return dataclasses.replace(finding, subject=name)
     return dataclasses.replace(finding, kind="traffic", subject=name, judged_as=finding.kind)
+
+
+def _with_start_of_outage(finding: Finding, recording: WorkloadRecording) -> Finding:
+    """Add the time of harm to the finding that writes have not resumed: it begins with the last success."""
+    writes = [call for call in recording.operations if call.kind == "write" and call.ended <= finding.at]
+    since = max((write.began for write in writes if write.outcome == "ok"), default=None)
+    if since is None:
+        return finding
+    failed_at = min((write.ended for write in writes if write.began > since), default=finding.at)
+    return dataclasses.replace(finding, harm=Harm(since, finding.at, seen_at=failed_at, is_lasting=True))
 
 
 def _collect_verdict_inputs(recording: WorkloadRecording) -> WorkloadVerdictInputs:

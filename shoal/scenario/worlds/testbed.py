@@ -16,7 +16,7 @@ from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.table import FaultCount
 from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.node.errors import NodeError, TimedOut
-from shoal.node.model.crash_points import CrashPointSpec
+from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
 from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.schema.crash_point import CrashPoint
@@ -90,6 +90,8 @@ class PowerFailureDataLoss:
     """Returns a summary of the effect. It includes the lost data only once the container has restarted."""
     needs_strict_model: Callable[[], bool] = lambda: False
     """Returns whether it is known to have lost something that the ext4 model keeps."""
+    undone_calls: Callable[[], str] = lambda: ""
+    """Returns the calls that it is known to have undone, such as "the rename of a to b in /data"."""
 
 
 class ArmedCrashPoint(Protocol):
@@ -108,8 +110,19 @@ class ArmedCrashPoint(Protocol):
 class DataFolderFaultInjector(Protocol):
     """The interface for injecting crash points and power failures into one container's data folders."""
 
-    async def arm_crash_point(self, point: CrashPoint, seed: str) -> ArmedCrashPoint:
-        """Arm a crash point, at which the container's program will be stopped. Raises Unsupported."""
+    async def arm_crash_point(
+        self, point: CrashPoint, seed: str, tried: tuple[str, ...] = ()
+    ) -> ArmedCrashPoint:
+        """Arm a crash point, at which the container's program will be stopped. Raises Unsupported.
+
+        A sweep leaves out the points whose names are in ``tried``.
+        """
+
+    def seen_disk_calls(self) -> Mapping[DiskCallPattern, int]:
+        """Return how often the folders have seen each kind of call since they exist. Raises Unsupported.
+
+        Each key gives the `call` and the `file` of a crash point.
+        """
 
     def cut_power(self, model: DiskModel) -> PowerFailureDataLoss:
         """Discard the unsynced data in the folders, as a power failure does. Kill the container first."""
@@ -225,8 +238,8 @@ class Testbed(HostController, Protocol):
     avoids_polling: bool
     """Whether requests to hosts are expensive, as in the guest kernel, so that observers should send few."""
 
-    def is_unchanged(self, node: str, for_s: float) -> bool:
-        """Return True if a node's containers and faults are known to be unchanged for ``for_s`` seconds."""
+    async def wait_for_change(self, node: str, polled_ago_s: float) -> None:
+        """Wait while a node's containers and faults are known to be the same as at the last poll."""
 
     def start_scenario_clock(self) -> None:
         """Start the scenario's clock at 0. This is called once its networks and containers exist."""

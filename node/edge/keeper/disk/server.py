@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import mmap
 import os
 import select
 import time
@@ -27,19 +28,20 @@ from .crash_files import CrashPointMonitor
 from .fault_files import DiskFaultReader
 from .folder import UndoableFolder
 from .inodes import Inode
+from .seen_calls import SeenCallCounter
 from .sync_relay import NEXT_MAPPABLE
 
 HEAL_S = 0.05
 """How soon a delayed sync is answered after its fault was healed."""
 POWER_OFF = b".shoal-power-off"
-"""The keeper looks up this name to end a server, also if another mount namespace still has its mount."""
+"""The keeper looks up this name to end a mount, also if another mount namespace still has it."""
 
 _IN, _OUT = Struct("=4xIQQIII4x"), Struct("=IiQ")
 _WRITE_IN, _WRITE_OUT = Struct("=8xQII16x"), Struct("=I4x")
 _DATA = _IN.size + _WRITE_IN.size
 _LOOKUP, _FORGET, _WRITE, _STATFS, _FSYNC, _FSYNCDIR = 1, 2, 16, 17, 20, 30
 _INTERRUPT, _BATCH_FORGET, _FALLOCATE = 36, 42, 43
-_FROM_CACHE, _PUNCH_HOLE = 1, 2
+_FROM_CACHE, _PUNCH_HOLE, _DATA_ONLY = 1, 2, 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +55,7 @@ class _DelayedSync:
     unique: int
     inode: Inode | None
     """The inode to sync; None for the whole volume."""
+    is_data_only: bool
     faults: frozenset[str]
 
 
@@ -69,13 +72,14 @@ class VolumeFuseServer:
         volume: Path,
         folder: UndoableFolder,
         faults: DiskFaultReader,
-        counters: memoryview,
+        writer: status.FuseVolumeStatusWriter,
         relay: int,
     ) -> None:
         self._volume = volume
-        self._device, self._folder, self._faults, self._counters = device, folder, faults, counters
+        self._device, self._folder, self._faults, self._counters = device, folder, faults, writer.counters
         self._relay, self._has_power = relay, True
-        self._crashes = CrashPointMonitor(faults)
+        self.seen_calls = SeenCallCounter(writer.directory)
+        self._crashes = CrashPointMonitor(faults, self.seen_calls)
         self._relay_threads: set[int] = set()
         self._known = FuseInodeTable(folder)
         self._changes = DirectoryEntryHandlers(self._known).handlers_by_opcode() | {
@@ -90,7 +94,7 @@ class VolumeFuseServer:
 
     def serve(self) -> None:
         """Handle FUSE requests until the volume is unmounted or an emulated power failure hits it."""
-        view = memoryview(bytearray(WRITE_BYTES_MAX + 4096))
+        view = memoryview(mmap.mmap(-1, WRITE_BYTES_MAX + 4096, mmap.MAP_PRIVATE))  # touches no page yet
         device, buffers, counters, folder = self._device, [view], self._counters, self._folder
         log, trim = folder.log, folder.inodes.close_oldest_descriptors
         while self._has_power:
@@ -110,7 +114,8 @@ class VolumeFuseServer:
                 if opcode == _WRITE:
                     self._send_reply(unique, self._write(self._known.inode_by_id(identity), view, thread))
                 elif opcode in (_FSYNC, _FSYNCDIR):
-                    self._sync_and_reply(unique, self._known.inode_by_id(identity), thread)
+                    (flags,) = unpack_from("=8xI", view, _IN.size)
+                    self._sync_and_reply(unique, self._known.inode_by_id(identity), thread, flags)
                 else:
                     self._dispatch_request(bytes(view[:size]))
             except OSError as error:
@@ -187,6 +192,7 @@ class VolumeFuseServer:
         if not how & _FROM_CACHE:  # the kernel would drop a refused page of a mapping, and never retry
             self._crashes.refuse_changes_after_crash(thread)
             size = self._apply_error_faults(inode, offset, size)
+            self._crashes.stop_at_crash_point(thread, "write", [self._folder.inodes.relative_path_of(inode)])
         done = self._folder.write(inode, offset, view[_DATA : _DATA + size])
         self._counters[status.WRITES] += 1
         return _WRITE_OUT.pack(done)
@@ -206,8 +212,8 @@ class VolumeFuseServer:
         sizes = found.f_bsize, found.f_namemax, found.f_frsize
         return pack("=5Q3I28x", found.f_blocks, *free, found.f_files, found.f_ffree, *sizes)
 
-    def _sync_and_reply(self, unique: int, inode: Inode, thread: int) -> None:
-        is_relayed = thread in self._relay_threads
+    def _sync_and_reply(self, unique: int, inode: Inode, thread: int, flags: int) -> None:
+        is_relayed, is_data_only = thread in self._relay_threads, bool(flags & _DATA_ONLY)
         if is_relayed and not inode.is_directory:  # it only makes the kernel send the pages of mappings
             self._send_reply(unique)
             return
@@ -220,16 +226,18 @@ class VolumeFuseServer:
             for name in delays:
                 self._faults.count_fault_hit(name)
             due = time.monotonic() + sum(delays.values())
-            self._delayed.append(_DelayedSync(due, unique, None if is_relayed else inode, frozenset(delays)))
+            self._delayed.append(
+                _DelayedSync(due, unique, None if is_relayed else inode, is_data_only, frozenset(delays))
+            )
         else:
-            self._finish_sync(unique, None if is_relayed else inode)
+            self._finish_sync(unique, None if is_relayed else inode, is_data_only=is_data_only)
 
-    def _finish_sync(self, unique: int, inode: Inode | None) -> None:
+    def _finish_sync(self, unique: int, inode: Inode | None, *, is_data_only: bool) -> None:
         try:
             if inode is None:
                 self._folder.sync_all()
             else:
-                self._folder.sync(inode)
+                self._folder.sync(inode, is_data_only=is_data_only)
         except OSError as error:
             self._send_reply(unique, error=error.errno or errno.EIO)
         else:
@@ -245,7 +253,7 @@ class VolumeFuseServer:
         if over := [sync for sync in self._delayed if sync.due <= now or sync.faults.isdisjoint(known)]:
             for sync in over:
                 self._delayed.remove(sync)
-                self._finish_sync(sync.unique, sync.inode)
+                self._finish_sync(sync.unique, sync.inode, is_data_only=sync.is_data_only)
             return False
         wait_s = min(HEAL_S, *(sync.due - now for sync in self._delayed))
         return bool(select.select([self._device], [], [], wait_s)[0])
