@@ -1,4 +1,4 @@
-# Runs Shoal with a container for each emulated host (docs/run-in-docker.md):
+# Runs Shoal with a container for each emulated host (docs/reference/cluster/run-in-docker.md):
 #
 #   docker compose up --wait
 #   docker compose exec shoal bash

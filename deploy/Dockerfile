@@ -1,4 +1,4 @@
-# Builds Shoal's images. The Compose files choose the target (docs/run-in-docker.md):
+# Builds Shoal's images. The Compose files choose the target (docs/reference/cluster/run-in-docker.md):
 #
 #   shoal    Shoal with all programs that it uses: the console, the hosts, etcd and the broker
 #   stubs    only Python and Shoal, for a host that runs stub programs; this is the default

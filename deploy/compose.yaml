@@ -1,4 +1,4 @@
-# A variant without certificates, whose hosts run only stub programs (docs/run-in-docker.md). For real programs,
+# A variant without certificates, whose hosts run only stub programs (docs/reference/cluster/run-in-docker.md). For real programs,
 # scenarios and labs, use compose.yaml in the root of the clone.
 #
 #   NODES=5 docker compose up --wait

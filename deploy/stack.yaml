@@ -1,4 +1,4 @@
-# A cluster of emulated Docker hosts, spread over the machines of a real Docker Swarm. docs/run-in-docker.md explains it.
+# A cluster of emulated Docker hosts, spread over the machines of a real Docker Swarm. docs/reference/cluster/run-in-docker.md explains it.
 #
 #   docker node update --label-add etcd=1 MACHINE      three machines, with 1, 2 and 3
 #   docker stack deploy --compose-file deploy/stack.yaml shoal
@@ -8,7 +8,7 @@
 #          '-------'-------'------------'-------'-------'------------'-------'-------'------'     (network underlay)
 #
 # Containers of a stack may not create user namespaces. So the containers of these hosts run stub programs only.
-# For real programs, use compose.yaml in the root of the clone, or docs/machines.md.
+# For real programs, use compose.yaml in the root of the clone, or docs/reference/cluster/machines.md.
 x-etcd: &etcd
   image: ${ETCD_IMAGE:-gcr.io/etcd-development/etcd:v3.6.16}
   networks:

@@ -1,4 +1,4 @@
-"""Writes the tables of docs/engines.md from the code: python docs/engines.py."""
+"""Writes the tables of docs/reference/experiments/engines.md from the code: python docs/engines.py."""
 
 from __future__ import annotations
 

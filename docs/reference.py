@@ -1,4 +1,4 @@
-"""Writes docs/scenario-reference.md from the JSON schema of scenario files: python docs/reference.py.
+"""Writes docs/reference/experiments/scenario-reference.md from the JSON schema of scenario files: python docs/reference.py.
 
 The texts are the docstrings in shoal/scenario/schema/. A key without one is an error.
 """

@@ -56,7 +56,7 @@ REFUSALS = (
 """The status codes with which etcd rejects a request (etcd: api/v3rpc/rpctypes/error.go)."""
 
 NO_SPACE = "database space exceeded"
-MAKE_SPACE = "compact and defragment it, and disarm its alarm NOSPACE (docs/machines.md)"
+MAKE_SPACE = "compact and defragment it, and disarm its alarm NOSPACE (docs/reference/cluster/machines.md)"
 
 SERVER_NAME = "etcd"
 """The DNS name in every member's certificate. A target with several addresses has no name to verify."""

@@ -3,7 +3,7 @@
     system.py offer     before: prints the install command, and in a terminal offers to run it
     system.py report    afterwards: says what was left out
 
-The README and docs/install.md repeat the list; tests/checks/test_system_packages.py compares them.
+The README and docs/reference/install.md repeat the list; tests/checks/test_system_packages.py compares them.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-# A variant of compose.yaml in the root of the clone: its console alone, with the hosts inside (docs/run-in-docker.md).
+# A variant of compose.yaml in the root of the clone: its console alone, with the hosts inside (docs/reference/cluster/run-in-docker.md).
 #
 #   docker compose up --detach --wait
 #   docker compose exec shoal bash

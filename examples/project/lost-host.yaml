@@ -1,7 +1,7 @@
 # A Compose project runs on three hosts, and the host of its database loses power for eight seconds.
 #
 # Expect that requests fail meanwhile, and that the entry from before is still there afterwards.
-# Play it with `shoal play`. docs/compose-projects.md explains each line.
+# Play it with `shoal play`. docs/reference/experiments/compose-projects.md explains each line.
 title: The host of the database is lost
 compose: ./compose.yaml
 place: {db: node-2, cache: node-3}

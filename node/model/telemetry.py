@@ -1,4 +1,4 @@
-"""The telemetry that a node publishes over MQTT (docs/observing.md).
+"""The telemetry that a node publishes over MQTT (docs/reference/cluster/observing.md).
 
 Each row below shows a topic, the type of its messages, and how they are published:
 

@@ -1,4 +1,4 @@
-"""Subscribes to the events that nodes publish over MQTT (docs/observing.md).
+"""Subscribes to the events that nodes publish over MQTT (docs/reference/cluster/observing.md).
 
 The recent events that the broker retains for each node come first, sorted by time. Live events follow,
 including the starts and stops of nodes. Duplicates are dropped.

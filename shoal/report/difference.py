@@ -11,7 +11,7 @@ LENGTH_MAX = 200
 """How many characters of a line are shown."""
 LEAD = 40
 """How many characters are shown before the first one that differs."""
-SIMULATOR_ADVICE = "see docs/simulation.md"
+SIMULATOR_ADVICE = "see docs/reference/experiments/simulation.md"
 
 
 def first_difference(first: Sequence[Line], second: Sequence[Line], advice: str = SIMULATOR_ADVICE) -> str:

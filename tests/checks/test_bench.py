@@ -66,7 +66,7 @@ def test_a_run_without_figures_writes_the_same_headings_and_no_path(tmp_path):
     results = {benchmark.name: failed for section in SECTIONS for benchmark in section.benchmarks}
     text = page.page(SECTIONS, results, page.machine() | {"minutes": "1", "options": ""})
     (tmp_path / "page.md").write_text(text)
-    assert list(sections(tmp_path / "page.md")) == list(sections(ROOT / "docs/benchmarks.md"))
+    assert list(sections(tmp_path / "page.md")) == list(sections(ROOT / "docs/reference/benchmarks.md"))
     assert list(errors_in_text("page.md", text)) == []
     assert "Verdicts: 0 ok, 0 MISSED, 0 unclear" in text
     assert "Not measured in `requests`: cannot read 'b.log' x(y)" in text

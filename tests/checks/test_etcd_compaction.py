@@ -33,7 +33,7 @@ def test_every_command_in_the_documentation_compacts() -> None:
     texts = {page: page.read_text() for page in (*pages, *ROOT.glob("deploy/*.service"))}
     commands = [(page, flags) for page, text in texts.items() for flags in COMMAND.findall(text)]
     servers = [(page, flags) for page, flags in commands if not flags.startswith("--version")]
-    assert ROOT / "docs/machines.md" in dict(servers)
+    assert ROOT / "docs/reference/cluster/machines.md" in dict(servers)
     assert [page.name for page, flags in servers if not compacts(flags)] == []
 
 

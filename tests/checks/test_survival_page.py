@@ -1,4 +1,4 @@
-"""docs/what-is-real.md: every line of its table names a test that there is."""
+"""docs/reference/cluster/what-is-real.md: every line of its table names a test that there is."""
 
 from __future__ import annotations
 

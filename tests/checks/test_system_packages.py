@@ -16,7 +16,7 @@ from tests.support import readme
 from tests.support.sources import ROOT
 from tests.support.waiting import TIMEOUT_S
 
-INSTALL_PAGE = ROOT / "docs/install.md"
+INSTALL_PAGE = ROOT / "docs/reference/install.md"
 DEBIAN_12 = LinuxDistribution("debian", "bookworm")
 COMMAND = "sudo apt update && sudo apt install crun docker.io"
 QUESTION = "Run this command now? [y/N]"

@@ -1,4 +1,4 @@
-"""docs/machines.md, command by command, on two machines that have the page's addresses."""
+"""docs/reference/cluster/machines.md, command by command, on two machines that have the page's addresses."""
 
 from __future__ import annotations
 

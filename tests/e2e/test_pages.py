@@ -34,7 +34,7 @@ SEEDS_PLAYED = 2
 PAGE_S = 240.0
 TOUR = "shoal demo --step"
 COLUMNS, ROWS = 80, 24
-README = "README.md docs/services.md#update-without-losing-a-request docs/teaching.md#grade-a-class"
+README = "README.md docs/reference/cluster/services.md#update-without-losing-a-request docs/reference/course/teaching.md#grade-a-class"
 FIRST_STEPS = (TOUR, README)
 """They must work for an ordinary user, with only the README's packages."""
 ALONE = ("bash", "-ec") if os.geteuid() else ("unshare", "--net", "bash", "-ec")
@@ -64,15 +64,15 @@ SEEN = {
         "\n0 requests lost",
         "0 of 1 submissions have all 5 points",
     ),
-    "docs/simulation.md": ("2 packets received", "10.0 ", "No fault is active", "old again", "node-1  web"),
-    "docs/labs.md": ("# Lab 1: Pieces", "Pieces: 0 of 4 points", "The facts are in"),
-    "docs/teaching.md#submissions docs/teaching.md#gradescope docs/teaching.md#write-a-lab": (
+    "docs/reference/experiments/simulation.md": ("2 packets received", "10.0 ", "No fault is active", "old again", "node-1  web"),
+    "docs/reference/course/labs.md": ("# Lab 1: Pieces", "Pieces: 0 of 4 points", "The facts are in"),
+    "docs/reference/course/teaching.md#submissions docs/reference/course/teaching.md#gradescope docs/reference/course/teaching.md#write-a-lab": (
         "0 of 1 submissions have all 4 points",
         "Upload autograder.zip",
         "get their grades with 2 of 2 seeds",
         '"The largest number" is ready',
     ),
-    "docs/tutorial.md": (
+    "docs/guides/run-a-cluster.md": (
         "Address: 10.0.1.2",
         "02:42:0a:00:01:02   node-1",
         "Server address: 172.17.0.",
@@ -86,7 +86,7 @@ SEEN = {
         "1 packets received",
         "blocked-data-port",
     ),
-    "docs/services.md#form-a-swarm-by-hand": (
+    "docs/reference/cluster/services.md#form-a-swarm-by-hand": (
         "&& docker swarm init\n",
         "Swarm initialized: current node",
         "This node joined a swarm as a worker.",
@@ -99,7 +99,7 @@ SEEN = {
         "as expected",
         "Leader",
     ),
-    "docs/services.md#run-a-service": (
+    "docs/reference/cluster/services.md#run-a-service": (
         "web.3",
         "web scaled to 5",
         "rollback: manually requested rollback",
@@ -109,7 +109,7 @@ SEEN = {
         "CONNECTIONS",
         '"NanoCPUs":4000000000',
     ),
-    "docs/services.md#stacks": (
+    "docs/reference/cluster/services.md#stacks": (
         "Creating service shop_web",
         "swordfish",
         "Removing network shop_front",
@@ -121,7 +121,7 @@ SEEN = {
         "no store",
         "visit 1, ",
     ),
-    "docs/networks.md#bridge-and-macvlan": (
+    "docs/reference/cluster/networks.md#bridge-and-macvlan": (
         "1 packets transmitted, 1 packets received",
         "receiver",
         "traceroute to 192.168.80.32",

@@ -1,4 +1,4 @@
-"""What survives what, with real parts: lines of the table in docs/what-is-real.md that no other test has."""
+"""What survives what, with real parts: lines of the table in docs/reference/cluster/what-is-real.md that no other test has."""
 
 from __future__ import annotations
 

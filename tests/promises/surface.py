@@ -48,7 +48,7 @@ TAUGHT = {
         f"TcpStream.{name}" for name in ("read", "write", "finish", "close", "abort", "remote")
     ],
 }
-"""What docs/simulation.md teaches. A dot after a function leads into its result."""
+"""What docs/reference/experiments/simulation.md teaches. A dot after a function leads into its result."""
 MISSING = object()
 
 

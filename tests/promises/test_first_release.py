@@ -85,7 +85,7 @@ def test_the_commands_that_the_advice_names_work(swarm):
 
 
 def test_the_documentation_lists_the_removed_programs():
-    page = (ROOT / "docs/simulation.md").read_text()
+    page = (ROOT / "docs/reference/experiments/simulation.md").read_text()
     assert [name for name in REMOVED if f"`{name}`" not in page] == []
     assert sorted(INSTEAD) == REMOVED
 

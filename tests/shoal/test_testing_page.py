@@ -1,4 +1,4 @@
-"""docs/testing.md can be followed: its tests fail and pass where it says so.
+"""docs/reference/experiments/testing.md can be followed: its tests fail and pass where it says so.
 
 The page names a file before each block of code. A block is the whole file, or a change of it.
 """

@@ -9,7 +9,7 @@ from ..router import route
 
 PLUGINS = (
     "plugins cannot be installed on an emulated host: start the plugin's program beside it, "
-    "and tell the host where it listens (docs/plugins.md)"
+    "and tell the host where it listens (docs/reference/cluster/plugins.md)"
 )
 CHECKPOINTS = (
     "This experimental feature is disabled by default. "

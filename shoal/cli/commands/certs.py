@@ -123,7 +123,7 @@ def etcd(name: str, dns_names: tuple[str, ...], **details: Any) -> None:
         f"etcd --client-cert-auth --trusted-ca-file {place}/ca.pem "
         f"--cert-file {place}/cert.pem --key-file {place}/key.pem "
         f"--auto-compaction-mode revision --auto-compaction-retention {HISTORY_REVISIONS} "
-        "... (see docs/machines.md)"
+        "... (see docs/reference/cluster/machines.md)"
     )
 
 

@@ -23,7 +23,7 @@ def command(store: tuple[str, ...], certificates: Path | None, name: str) -> Non
     """Connect to a swarm on other machines. HOST:PORT is the address of its etcd.
 
     Afterwards, the commands work as with a cluster on this machine, also for nodes that join later.
-    docs/machines.md lists what Shoal refuses.
+    docs/reference/cluster/machines.md lists what Shoal refuses.
 
     \b
     shoal connect 10.0.0.1:2379 --certificates certificates/bench --name classroom

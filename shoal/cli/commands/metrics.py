@@ -18,7 +18,7 @@ from shoal.cluster.record import Cluster, require_live_cluster
 @click.option("--prometheus", is_flag=True, help="Print a Prometheus configuration that scrapes all nodes.")
 @name_option
 def command(node: str | None, prometheus: bool, name: str) -> None:
-    """Show the metrics of a node in Prometheus format. See docs/observing.md.
+    """Show the metrics of a node in Prometheus format. See docs/reference/cluster/observing.md.
 
     \b
     shoal metrics node-1

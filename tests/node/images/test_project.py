@@ -38,7 +38,7 @@ def test_compose_up_on_one_host(laptop: Terminal) -> None:
 def test_three_hosts_survive_a_partition_and_a_lost_host(laptop: Terminal, tmp_path: Path) -> None:
     shutil.copytree(PROJECT, project := tmp_path / "project")
     text = (
-        (PROJECT.parents[1] / "docs/compose-projects.md")
+        (PROJECT.parents[1] / "docs/reference/experiments/compose-projects.md")
         .read_text()
         .partition("## By hand, on three hosts")[2]
     )

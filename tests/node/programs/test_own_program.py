@@ -1,4 +1,4 @@
-"""The program that docs/simulation.md shows is one: the very text, run."""
+"""The program that docs/reference/experiments/simulation.md shows is one: the very text, run."""
 
 from __future__ import annotations
 

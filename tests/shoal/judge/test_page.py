@@ -1,4 +1,4 @@
-"""The examples of docs/histories.md do what the page says."""
+"""The examples of docs/reference/experiments/histories.md do what the page says."""
 
 from __future__ import annotations
 

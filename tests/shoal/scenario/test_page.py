@@ -1,4 +1,4 @@
-"""Every piece of YAML in docs/scenarios.md can stand in a scenario file."""
+"""Every piece of YAML in docs/reference/experiments/scenarios.md can stand in a scenario file."""
 
 from __future__ import annotations
 

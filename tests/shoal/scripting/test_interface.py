@@ -31,7 +31,7 @@ def test_examples_in_the_page() -> None:
 def test_everything_stable_is_documented() -> None:
     for name in shoal.__all__:
         assert getattr(shoal, name).__doc__, name
-        assert f"`{name}" in PAGE.read_text(), f"docs/python.md does not mention {name}"
+        assert f"`{name}" in PAGE.read_text(), f"docs/reference/experiments/python.md does not mention {name}"
 
 
 def test_a_refusal_is_the_engines_own() -> None:

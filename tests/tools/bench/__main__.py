@@ -21,7 +21,7 @@ from tests.tools.bench.figures import COLUMNS, MISSED, NOT_MEASURED, UNCLEAR, Be
 from tests.tools.bench.sections import SECTIONS
 
 RESULTS = versions.CHECKOUT.root / "bench-results/latest.json"
-DOCUMENT = versions.CHECKOUT.root / "docs/benchmarks.md"
+DOCUMENT = versions.CHECKOUT.root / "docs/reference/benchmarks.md"
 BENCHMARKS = {benchmark.name: benchmark for section in SECTIONS for benchmark in section.benchmarks}
 ALIASES = {
     "cluster": ("up",),
@@ -75,7 +75,7 @@ def arguments() -> argparse.Namespace:
     """Parse and check the command line."""
     parser = argparse.ArgumentParser(prog="python -m tests.tools.bench", description="Run the benchmarks.")
     parser.add_argument("only", nargs="*", metavar="NAME", help=f"of {', '.join(BENCHMARKS)}")
-    parser.add_argument("--docs", action="store_true", help="run all, and write docs/benchmarks.md")
+    parser.add_argument("--docs", action="store_true", help="run all, and write docs/reference/benchmarks.md")
     parser.add_argument("--rounds", type=int, help="the number of rounds, instead of each benchmark's own")
     parser.add_argument("--brief", action="store_const", const=1, dest="rounds", help="one round")
     chosen = parser.parse_args()
@@ -85,7 +85,7 @@ def arguments() -> argparse.Namespace:
     if chosen.rounds is not None and chosen.rounds < 1:
         parser.error("--rounds must be 1 or more")
     if chosen.docs and chosen.only:
-        parser.error("docs/benchmarks.md is one whole run: with --docs, leave out the names")
+        parser.error("docs/reference/benchmarks.md is one whole run: with --docs, leave out the names")
     return chosen
 
 

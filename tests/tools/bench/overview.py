@@ -1,4 +1,4 @@
-"""Chooses the rows that open docs/benchmarks.md, by the question of a user that they answer."""
+"""Chooses the rows that open docs/reference/benchmarks.md, by the question of a user that they answer."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Makes docs/benchmarks.md from one run. Its headings and rows are the same whatever was measured."""
+"""Makes docs/reference/benchmarks.md from one run. Its headings and rows are the same whatever was measured."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The sections of docs/benchmarks.md, in their order."""
+"""The sections of docs/reference/benchmarks.md, in their order."""
 
 from tests.tools.bench import (
     bench_branches,

@@ -127,7 +127,7 @@ def has_a_page(project: Project) -> str:
 
 def serves_the_users_docker(project: Project) -> str:
     """The commands of the manual reach node-2 from the user's machine, with input and a published port."""
-    said = project.shell(commands_of("docs/run-in-docker.md", "docker context create"))
+    said = project.shell(commands_of("docs/reference/cluster/run-in-docker.md", "docker context create"))
     shows(project, said, "(?m)^node-2$", "Server address")
     said = project.shell(
         "seq 200000 | docker --context shoal-2 run --rm -i alpine sh -c 'sleep 0.2; tac | head -1'"

@@ -80,7 +80,7 @@ class Route:
         return self.way == "published" and self.entry == HOST_OF[self.client]
 
     def has_fast_path(self, protocol: str) -> bool:
-        """Whether docs/what-is-real.md promises that the kernel carries it."""
+        """Whether docs/reference/cluster/what-is-real.md promises that the kernel carries it."""
         if self.client in ON_HOST_NETWORK:
             return False
         return self.way in ("bridge", "overlay", "encrypted") or (self.way, protocol) == ("service", "tcp")

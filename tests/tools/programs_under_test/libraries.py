@@ -20,7 +20,7 @@ class Library:
     judge: Callable[[Run], dict[str, str]]
     """Returns what is found, each kind with a sentence."""
     known: tuple[str, ...] = ()
-    """What it does in some seeds. docs/compose-projects.md explains each."""
+    """What it does in some seeds. docs/reference/experiments/compose-projects.md explains each."""
 
     def play(self, seed: int) -> Run:
         """Play a seed."""

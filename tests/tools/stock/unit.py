@@ -1,4 +1,4 @@
-"""deploy/shoal-node.service, as it is and as docs/machines.md extends it. `make stock` runs it as root."""
+"""deploy/shoal-node.service, as it is and as docs/reference/cluster/machines.md extends it. `make stock` runs it as root."""
 
 from __future__ import annotations
 
@@ -33,13 +33,13 @@ def test_the_unit_runs_real_programs_and_says_what_it_lacks() -> None:
     assert "/busybox" in said
     assert "Limitation discarded" in said
     assert "no user but root" in said
-    assert "docs/machines.md" in said
+    assert "docs/reference/cluster/machines.md" in said
     assert "usermod" not in said
     assert "Function not implemented" in sh("docker run --rm -v data:/data alpine true", 125)
 
 
 def test_with_a_user_of_its_own_it_has_limits_users_and_volumes() -> None:
-    (block,) = re.findall(r"```bash\n(.*?)```", Path("docs/machines.md").read_text(), re.DOTALL)
+    (block,) = re.findall(r"```bash\n(.*?)```", Path("docs/reference/cluster/machines.md").read_text(), re.DOTALL)
     sh(block)
     wait_until(SOCKET.exists, why="the node does not start")
     assert sh("docker start --attach kept").endswith("/busybox")

@@ -55,7 +55,7 @@ def draw_script(seed: int) -> str:
         }
         if len(names) > 1:
             ways["remove"] = f"remove {name}"
-        if name in untouched:  # on top of unsynced content, the model loses less: see docs/disks.md
+        if name in untouched:  # on top of unsynced content, the model loses less: see docs/reference/experiments/disks.md
             ways |= {"overwrite": f"put {name} 0 {data}", "cut": f"cut {name} {unit}"}
         way = rng.choice(sorted(ways))
         calls.append(ways[way])

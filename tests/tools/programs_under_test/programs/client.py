@@ -1,4 +1,4 @@
-"""Asks members of a service, and prints each operation and its answer for the judge (docs/histories.md).
+"""Asks members of a service, and prints each operation and its answer for the judge (docs/reference/experiments/histories.md).
 
 python client.py NAME SECONDS FUNCTION:KEY,... SERVER ...
 
