@@ -25,7 +25,7 @@ SECTION = re.compile(r"^## (.+)$|^\| \[(.+?)\]\((.+?)\)", re.MULTILINE)
 def collect() -> None:
     """Copies all pages and what they link to."""
     shutil.rmtree(PAGES, ignore_errors=True)
-    pages = [page for folder in (".", "docs", "examples") for page in (ROOT / folder).glob("*.md")]
+    pages = [page for pattern in ("*.md", "docs/**/*.md", "examples/*.md") for page in ROOT.glob(pattern)]
     linked = {(page.parent / link).resolve() for page in pages for link in LINK.findall(page.read_text())}
     for file in {*pages, *linked}:
         copy = PAGES / file.relative_to(ROOT)

@@ -11,7 +11,7 @@ import click
 from shoal.cli.main import shoal
 from shoal.scenario.validation.needs import OFFERS, EngineFeature
 
-PAGE = Path(__file__).resolve().with_suffix(".md")
+PAGE = Path(__file__).resolve().parent / "reference/experiments/engines.md"
 ENGINE_TITLES = {"simulator": "simulator", "guest": "guest kernel", "live": "live cluster"}
 COMMANDS = ("play", "sim", "try", "maelstrom test", "lab check", "grade")
 OPTIONS = {

@@ -1,4 +1,4 @@
-"""Writes docs/reference/experiments/scenario-reference.md from the JSON schema of scenario files: python docs/reference.py.
+"""Writes the reference of scenario files from their JSON schema: python docs/reference.py.
 
 The texts are the docstrings in shoal/scenario/schema/. A key without one is an error.
 """
@@ -13,7 +13,7 @@ from typing import Any, TypeAlias
 
 ROOT = Path(__file__).resolve().parents[1]
 SCHEMA = ROOT / "shoal" / "scenario" / "scenario.schema.json"
-PAGE = ROOT / "docs" / "scenario-reference.md"
+PAGE = ROOT / "docs/reference/experiments/scenario-reference.md"
 Schema: TypeAlias = dict[str, Any]
 
 HEAD = """\
@@ -36,7 +36,7 @@ Each entry of `timeline` is a step, such as `{do: heal, at: 5s}`. `do` names its
 FAULTS = """\
 ## Steps for faults
 
-These steps inject the [faults](faults.md) of `shoal chaos`. Each of them accepts the following keys:
+These steps inject the [faults](../cluster/faults.md) of `shoal chaos`. Each of them accepts the following keys:
 """
 TYPES = {"string": "text", "boolean": "true or false", "integer": "integer", "number": "number"}
 
