@@ -8,7 +8,8 @@
         probe = swarm.run("probe", on="node-2", network="app")
         assert probe.ping("web")
 
-The names in ``__all__`` are stable. docs/reference/experiments/python.md says what else is, and what is internal.
+The names in ``__all__`` are stable. docs/reference/experiments/python.md says what else is, and what is
+internal.
 """
 
 from __future__ import annotations

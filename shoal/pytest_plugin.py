@@ -1,4 +1,4 @@
-"""Gives tests the fixture ``swarm``, and plays them with many seeds. See docs/reference/experiments/testing.md.
+"""Gives tests the fixture ``swarm``, and plays them with many seeds (docs/reference/experiments/testing.md).
 
     def test_one_leader(swarm): ...           pytest --shoal-seeds 0-99
 
@@ -226,7 +226,10 @@ def swarm_seed(request: pytest.FixtureRequest) -> int:
 
 @pytest.fixture
 def swarm(request: pytest.FixtureRequest, swarm_seed: int) -> Iterator[Swarm]:
-    """A simulated swarm of three hosts, or a live cluster with --shoal-live. See docs/reference/experiments/testing.md."""
+    """A simulated swarm of three hosts, or a live cluster with --shoal-live.
+
+    See docs/reference/experiments/testing.md.
+    """
     import shoal
 
     marker = request.node.get_closest_marker(FIXTURE)

@@ -6,7 +6,8 @@
 
 Docker finds the plugin by its unix socket, `example.sock`. Each call is an HTTP request POST /KIND.METHOD
 with a JSON object, and each answer is a JSON object. An error is {"Err": "..."}, or {"Error": "..."} from an
-IPAM driver. Each method below says when Docker calls it. docs/reference/cluster/plugins.md describes the protocol.
+IPAM driver. Each method below says when Docker calls it. docs/reference/cluster/plugins.md describes the
+protocol.
 
 If you write your own plugin, follow three rules:
 

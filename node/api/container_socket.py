@@ -1,7 +1,8 @@
 """The restricted Engine API that a container gets when it mounts its host's docker.sock.
 
 Only the routes listed in this module are allowed. A container must not gain more access to the real machine
-than it already has: docs/reference/cluster/containers.md explains this rule, and node/containers/access.py checks it.
+than it already has: docs/reference/cluster/containers.md explains this rule, and node/containers/access.py
+checks it.
 """
 
 from __future__ import annotations

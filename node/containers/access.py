@@ -3,7 +3,8 @@
 When a container calls the API, its own access becomes the access limit of every container and service that it
 creates, and is stored with them. If their options, image or mounts need more access, Forbidden is raised.
 
-docs/reference/cluster/containers.md explains this rule, and node/api/container_socket.py applies it to the API's routes.
+docs/reference/cluster/containers.md explains this rule, and node/api/container_socket.py applies it to the
+API's routes.
 """
 
 from __future__ import annotations

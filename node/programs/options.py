@@ -35,7 +35,10 @@ class MissingArgument(UnsupportedUsage):
 
     def error_message(self, program: str) -> str:
         """Return the error message that ``program`` prints."""
-        return f"{program}: an argument is missing: docs/reference/experiments/simulation.md shows what this small {program} knows"
+        return (
+            f"{program}: an argument is missing: "
+            f"docs/reference/experiments/simulation.md shows what this small {program} knows"
+        )
 
 
 class WrongUsage(UnsupportedUsage):

@@ -231,7 +231,11 @@ def _check_resource_limits() -> DoctorCheckResult:
         return DoctorCheckResult("warning", "not checked, because no real programs run")
     if missing := [option for option, limit in OPTIONS.items() if limit not in found]:
         needs = "that needs systemd and cgroup version 2"
-        how = ". docs/reference/install.md says how WSL 2 gets them" if LinuxDistribution.current().is_wsl else ""
+        how = (
+            ". docs/reference/install.md says how WSL 2 gets them"
+            if LinuxDistribution.current().is_wsl
+            else ""
+        )
         return DoctorCheckResult("warning", f"docker run ignores {', '.join(missing)}: {needs}{how}")
     return DoctorCheckResult("ok", f"docker run supports {', '.join(OPTIONS)}")
 

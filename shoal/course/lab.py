@@ -1,4 +1,4 @@
-"""Defines a lab: what a student gets, and what is checked. docs/reference/course/teaching.md describes the file."""
+"""Defines a lab: what a student gets, and what is checked. See docs/reference/course/teaching.md."""
 
 from __future__ import annotations
 

@@ -17,7 +17,8 @@ Each row below shows a module and its job:
     explanations.py     turns contradicting responses into a message
     verdict.py          the result: passed, failed or undecided, with its findings
 
-Nothing here does I/O or knows Shoal's nodes, so it judges any program, in any test. See docs/reference/experiments/histories.md.
+Nothing here does I/O or knows Shoal's nodes, so it judges any program, in any test. See
+docs/reference/experiments/histories.md.
 """
 
 from __future__ import annotations

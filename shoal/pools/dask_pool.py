@@ -40,7 +40,9 @@ def dask_executor(address: str, *, insecure: bool) -> Iterator[Executor | None]:
     dask: Any = distributed
     try:
         if address.startswith("tls://") and not dask.Security().get_connection_args("client")["ssl_context"]:
-            raise Failed("Dask has no certificates: set distributed.comm.tls, as docs/reference/course/teaching.md shows")
+            raise Failed(
+                "Dask has no certificates: set distributed.comm.tls (see docs/reference/course/teaching.md)"
+            )
         client = dask.Client(address, timeout=CONNECT_S, set_as_default=False)
     except (OSError, ValueError, RuntimeError) as error:
         raise Failed(f"no Dask scheduler answers at {address}: {error}") from None

@@ -152,7 +152,8 @@ class Swarm(ComposeAndTrafficMixin):
         Raises Refused, and ValueError if an option or the name of a host is wrong. An `expect` that is not
         met raises AssertionError.
 
-        ``action`` and ``options`` are those of docs/reference/experiments/scenarios.md; ``seconds`` is how long a fault lasts.
+        ``action`` and ``options`` are those of docs/reference/experiments/scenarios.md; ``seconds`` is how
+        long a fault lasts.
 
         >>> import shoal
         >>> with shoal.simulated(nodes=2) as swarm:

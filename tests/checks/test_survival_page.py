@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-PAGE = Path(__file__).parents[2] / "docs" / "what-is-real.md"
+PAGE = Path(__file__).parents[2] / "docs/reference/cluster/what-is-real.md"
 TEST = re.compile(r'\[test\]\((\S+) "(\w+)"\)')
 
 

@@ -31,7 +31,7 @@ RELEASED = re.compile(
 
 def texts():
     """Yield the path and text of the product's source files and pages."""
-    for pattern in ("node/**/*.py", "kvstore/*.py", "shoal/**/*.py", "docs/*.md", "[RA]*.md"):
+    for pattern in ("node/**/*.py", "kvstore/*.py", "shoal/**/*.py", "docs/**/*.md", "[RA]*.md"):
         for path in sorted(ROOT.glob(pattern)):
             if path.resolve() == ROOT.resolve() / path.relative_to(ROOT):  # not behind a link
                 yield path.relative_to(ROOT), path.read_text()

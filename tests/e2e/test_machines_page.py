@@ -12,7 +12,7 @@ from shoal.cluster.live.etcd import find_binary
 from tests.e2e.room import Machine, Program, Room, open_room
 from tests.support.waiting import TIMEOUT_S, wait_until
 
-PAGE = Path(__file__).parents[2] / "docs" / "machines.md"
+PAGE = Path(__file__).parents[2] / "docs/reference/cluster/machines.md"
 COMMANDS = re.compile(r"```sh\n(.*?)```", re.DOTALL)
 
 

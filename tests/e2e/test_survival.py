@@ -1,4 +1,4 @@
-"""What survives what, with real parts: lines of the table in docs/reference/cluster/what-is-real.md that no other test has."""
+"""What survives what, with real parts: rows of docs/reference/cluster/what-is-real.md with no other test."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A swarm watched from outside, by strangers who have read docs/reference/cluster/observing.md and nothing else."""
+"""A swarm watched from outside, by strangers who have read only docs/reference/cluster/observing.md."""
 
 from __future__ import annotations
 

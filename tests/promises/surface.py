@@ -323,7 +323,7 @@ def variables(promised):
 
     modules = [module for name, module in sys.modules.items() if everything() and name.startswith("shoal.")]
     read = named(r'"(SHOAL_[A-Z_]*[A-Z])"', [Path(module.__file__) for module in modules if module.__file__])
-    documented = named(r"\bSHOAL_\w+", checkout().glob("docs/*.md"))
+    documented = named(r"\bSHOAL_\w+", checkout().glob("docs/**/*.md"))
     yield from ((name,) for name in read & {*documented, *promised})
 
 

@@ -47,7 +47,7 @@ def test_the_baseline_has_the_fields_of_every_command_with_json():
 
 
 def test_the_surface_has_all_that_the_documentation_imports():
-    pages = "".join(page.read_text() for page in (ROOT / "README.md", *ROOT.glob("docs/*.md")))
+    pages = "".join(page.read_text() for page in (ROOT / "README.md", *ROOT.glob("docs/**/*.md")))
     imports = re.findall(r"^(?:>>> )?from (shoal\S*) import (.*)", pages, re.M)
     python = read(BASELINE)["declared"]["python"]
     known = {(module, name) for module, names in python.items() for name in names}

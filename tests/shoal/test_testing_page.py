@@ -16,7 +16,7 @@ import pytest
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
-PAGE = (ROOT / "docs" / "testing.md").read_text()
+PAGE = (ROOT / "docs/reference/experiments/testing.md").read_text()
 FILE = re.compile(r"`(\w+\.py)`[^`]*?:\n\n```python\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 CHANGES = re.compile(r"`(\w+\.py)`[^`]*?:\n((?:\n```diff\n.*?^```\n)+)", re.DOTALL | re.MULTILINE)
 CHANGE = re.compile(r"^```diff\n(.*?)^```$", re.DOTALL | re.MULTILINE)

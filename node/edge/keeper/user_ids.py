@@ -72,7 +72,10 @@ def advice_for_missing_subordinate_ids(remedy: str) -> str:
     from working, the advice is to turn that setting off.
     """
     if os.geteuid() != 0 and "NoNewPrivs:\t1" in read_system_file(Path("/proc/self/status")):
-        return "run Shoal as a user with subordinate ids and without NoNewPrivileges (docs/reference/cluster/machines.md)"
+        return (
+            "run Shoal as a user with subordinate ids and without NoNewPrivileges "
+            "(docs/reference/cluster/machines.md)"
+        )
     return remedy
 
 

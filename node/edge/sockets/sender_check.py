@@ -3,7 +3,8 @@
 Every user of a machine can send from 127.0.0.3 like a node. Such frames would reach all networks, and the
 hosts' LAN would learn wrong addresses from them. But /proc/net/udp shows which user owns a socket.
 
-Datagrams from other machines are not checked: their sender cannot be verified (docs/reference/cluster/machines.md).
+Datagrams from other machines are not checked: their sender cannot be verified
+(docs/reference/cluster/machines.md).
 """
 
 from __future__ import annotations

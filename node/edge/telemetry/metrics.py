@@ -30,7 +30,7 @@ Take = Callable[[], NodeMetrics | None]
 
 
 def to_prometheus_metrics(snapshot: NodeMetrics) -> Iterator[Metric]:
-    """Convert a snapshot of a node's metrics to the Prometheus metrics that docs/reference/cluster/observing.md lists."""
+    """Convert a node's snapshot to the Prometheus metrics that docs/reference/cluster/observing.md lists."""
     frames = snapshot.frames
     moved = {
         "transmitted": frames.transmitted,

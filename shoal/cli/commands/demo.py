@@ -92,7 +92,9 @@ def _print_next_steps(tour: Tour, *, kept: bool) -> None:
     if not is_shoal_on_path():
         tour.print_title('To put "shoal" on the PATH of this terminal', export_path_command())
     if shutil.which("docker") is None:
-        tour.print_title("The docker command is not installed. docs/reference/install.md explains how to install it")
+        tour.print_title(
+            "The docker command is not installed. docs/reference/install.md explains how to install it"
+        )
     if kept:
         tour.print_title(
             "The hosts are still running, without the internet. Try them",

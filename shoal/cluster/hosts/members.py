@@ -30,7 +30,8 @@ ANSWER_S, AGAIN_S = 6.0, 1.0
 """How long a host may take to answer, and how long if it did not answer the last time."""
 NO_CERTIFICATES = (
     "{} has no certificates, so its power, its logs and its containers' output cannot be reached. "
-    'The cluster of "docker compose up" in the root of the clone has them; see also docs/reference/cluster/machines.md'
+    'The cluster of "docker compose up" in the root of the clone has them; '
+    "see also docs/reference/cluster/machines.md"
 )
 NO_PORT = "{} has no operator port: run this version of Shoal on its machine, and leave operator_port set"
 

@@ -107,7 +107,8 @@ def read_file(
     if _is_compose_file(value):
         raise ScenarioError(
             f'{path} is a Compose file: name it in a scenario, with a title and "compose: ./{path.name}" '
-            f'(docs/reference/experiments/compose-projects.md), or let "{suggested_command(f"try {path}")}" choose the faults'
+            f"(docs/reference/experiments/compose-projects.md), "
+            f'or let "{suggested_command(f"try {path}")}" choose the faults'
         )
     try:
         value = with_secret_values(value, path.parent, read_model)

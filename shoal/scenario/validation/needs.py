@@ -25,7 +25,10 @@ EngineName: TypeAlias = Literal["simulator", "guest", "live"]
 
 
 class EngineFeature(Enum):
-    """A capability that only some engines offer. The value is its label in the table in docs/reference/experiments/engines.md."""
+    """A capability that only some engines offer.
+
+    The value is its label in the table in docs/reference/experiments/engines.md.
+    """
 
     PROJECT = "a Compose project"
     IMAGE = "an image that is not built in, such as `postgres`"

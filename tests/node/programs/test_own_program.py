@@ -13,7 +13,7 @@ from shoal.simulator.world import World
 from tests.node.programs.containers import log_of
 from tests.shoal.simulator.play import play, run, start
 
-GUIDE = Path(__file__).resolve().parents[3] / "docs" / "simulation.md"
+GUIDE = Path(__file__).resolve().parents[3] / "docs/reference/experiments/simulation.md"
 
 
 def test_the_example_works_as_it_stands() -> None:

@@ -8,7 +8,7 @@ from pathlib import Path
 import shoal
 from shoal import judge
 
-PAGE = Path(__file__).parents[3] / "docs" / "histories.md"
+PAGE = Path(__file__).parents[3] / "docs/reference/experiments/histories.md"
 
 
 def test_examples_in_the_page() -> None:

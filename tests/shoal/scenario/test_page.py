@@ -10,7 +10,7 @@ import pytest
 from shoal.scenario.files.load import parse
 from shoal.scenario.schema.model import Scenario
 
-PAGE = Path(__file__).parents[3] / "docs" / "scenarios.md"
+PAGE = Path(__file__).parents[3] / "docs/reference/experiments/scenarios.md"
 PIECES = re.findall(r"^```yaml\n(.*?)^```$", PAGE.read_text(), re.DOTALL | re.MULTILINE)
 NAMES = ("kv-1", "kv-2", "n1", "n2", "n3", "alice", "bob")
 REST = (

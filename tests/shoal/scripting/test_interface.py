@@ -12,7 +12,7 @@ import pytest
 import shoal
 from shoal.scripting import swarm, worlds
 
-PAGE = Path(__file__).parents[3] / "docs" / "python.md"
+PAGE = Path(__file__).parents[3] / "docs/reference/experiments/python.md"
 
 
 @pytest.mark.parametrize("module", [swarm, worlds])

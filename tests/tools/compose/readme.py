@@ -61,7 +61,9 @@ def replays_a_saved_image(console: Console) -> str:
         f"tar -cC {kernel.parent} {kernel.name} | "
         "docker compose exec -T shoal tar -xC /var/lib/shoal/.cache/shoal/guest\n"
         f"docker tag {SERVICES} {ETCD_IMAGE}\n"
-        + block_of("docs/reference/cluster/run-in-docker.md", "shoal docker load").replace("myapp:dev", ETCD_IMAGE)
+        + block_of("docs/reference/cluster/run-in-docker.md", "shoal docker load").replace(
+            "myapp:dev", ETCD_IMAGE
+        )
     )
     console.shows(_typed("serializable.yaml"), "FAILED: Serializable reads .*guest kernel", "code 1")
     console.shows(

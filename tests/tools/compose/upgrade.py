@@ -50,7 +50,9 @@ def opens_the_volume_of_the_whole(console: Console) -> str:
     """That volume keeps the client's certificate and the user's home. A kill also leaves a cluster there."""
     terminal, old, new = console.outside, f"{check_out_release(console)}; cd whole\n", "cd deploy/whole\n"
     try:
-        terminal.run(f"{old}{UP}\n{block_of('docs/reference/cluster/run-in-docker.md', 'docker context create')}")
+        terminal.run(
+            f"{old}{UP}\n{block_of('docs/reference/cluster/run-in-docker.md', 'docker context create')}"
+        )
         terminal.run(f"{old}docker compose exec shoal sh -c 'echo mine >~/note'; docker compose kill")
         terminal.shows(f"{new}{UP}; docker compose exec shoal sh -c 'cat ~/note'", "mine")
         terminal.run("docker --context shoal-2 run -d -p 8080:80 nginx")

@@ -1,1 +1,1 @@
-"""Compares generated network faults with a model of docs/reference/cluster/faults.md, on each of the three data paths."""
+"""Compares generated network faults with a model of docs/reference/cluster/faults.md, on each data path."""

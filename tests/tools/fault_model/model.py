@@ -1,4 +1,6 @@
-"""Says what faults must do to one request and its reply. It follows docs/reference/cluster/faults.md, and imports no Shoal.
+"""Says what faults must do to one request and its reply.
+
+It follows docs/reference/cluster/faults.md, and imports no Shoal.
 
 A packet passes points: its sender's interface, both ends of each leg between hosts, perhaps a published port,
 and its receiver's interface. The first point at which a fault stops it decides the outcome.

@@ -1,4 +1,7 @@
-"""deploy/shoal-node.service, as it is and as docs/reference/cluster/machines.md extends it. `make stock` runs it as root."""
+"""deploy/shoal-node.service, as it is and as docs/reference/cluster/machines.md extends it.
+
+`make stock` runs it as root.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,9 @@ def test_the_unit_runs_real_programs_and_says_what_it_lacks() -> None:
 
 
 def test_with_a_user_of_its_own_it_has_limits_users_and_volumes() -> None:
-    (block,) = re.findall(r"```bash\n(.*?)```", Path("docs/reference/cluster/machines.md").read_text(), re.DOTALL)
+    (block,) = re.findall(
+        r"```bash\n(.*?)```", Path("docs/reference/cluster/machines.md").read_text(), re.DOTALL
+    )
     sh(block)
     wait_until(SOCKET.exists, why="the node does not start")
     assert sh("docker start --attach kept").endswith("/busybox")

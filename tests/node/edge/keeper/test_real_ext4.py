@@ -55,7 +55,8 @@ def draw_script(seed: int) -> str:
         }
         if len(names) > 1:
             ways["remove"] = f"remove {name}"
-        if name in untouched:  # on top of unsynced content, the model loses less: see docs/reference/experiments/disks.md
+        # On top of unsynced content, the model loses less: see docs/reference/experiments/disks.md.
+        if name in untouched:
             ways |= {"overwrite": f"put {name} 0 {data}", "cut": f"cut {name} {unit}"}
         way = rng.choice(sorted(ways))
         calls.append(ways[way])

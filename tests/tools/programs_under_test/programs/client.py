@@ -1,4 +1,6 @@
-"""Asks members of a service, and prints each operation and its answer for the judge (docs/reference/experiments/histories.md).
+"""Asks members of a service, and prints each operation and its answer for the judge.
+
+docs/reference/experiments/histories.md describes the format.
 
 python client.py NAME SECONDS FUNCTION:KEY,... SERVER ...
 
