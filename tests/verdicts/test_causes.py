@@ -3,6 +3,8 @@
 import pytest
 
 from shoal.engines.simulator import SimulatorEngine
+from shoal.scenario.files.load import parse
+from shoal.simulator.play import play
 from tests.support.choice import sampled
 from tests.verdicts.planted_causes import WITH_CAUSE, WITHOUT_CAUSE, PlantedStore
 
@@ -31,6 +33,15 @@ def store_with_three_kills(behaviour):
 )
 def test_one_run_names_only_a_fault_that_fits_the_loss(behaviour, named):
     assert store_with_three_kills(behaviour).named_by_evidence() == named
+
+
+def test_a_loss_that_only_coincides_with_a_kill_is_not_blamed_on_it():
+    store = store_with_three_kills("forgets by itself")
+    store.by_itself_s = 3.5
+    with store.installed():
+        message = play(parse(store.scenario())).result.verdict.findings[0].sentence
+    assert "One run cannot rule out a coincidence" in message
+    assert "This failure also comes without any fault" in store.output()
 
 
 def test_the_first_fault_is_named_although_no_recovery_is_checked_without_it():

@@ -49,6 +49,13 @@ class Suspect:
         """Whether it can destroy data that was stored before it began."""
         return any(effect.kind in DESTRUCTIVE_KINDS for effect in self.effects)
 
+    @property
+    def has_hit_the_disk(self) -> bool:
+        """Whether it has interrupted or undone a disk call, or damaged a file."""
+        return any(
+            effect.undone or effect.is_at_crash_point or effect.kind == "damage" for effect in self.effects
+        )
+
     def overlaps(self, harm: Harm) -> bool:
         """Return whether the fault was in force at some time of the harm."""
         return self.began <= harm.until and harm.since <= self.ended
@@ -88,6 +95,8 @@ def with_cause_from_evidence(result: Result, printed: Sequence[Line]) -> Result:
         return with_cause(result, harm, None, "", printed)
     if len(suspects) == 1 and _can_explain(suspects[0], result, harm):
         remark = f"{describe_period(harm)}. The only fault in that time: {suspects[0]}"
+        if not suspects[0].has_hit_the_disk:
+            remark += ". One run cannot rule out a coincidence"
         return with_cause(result, harm, suspects[0], remark, printed)
     remark = f"{describe_period(harm)}, with {counted(len(suspects), 'fault')} in that time"
     return with_cause(result, harm, None, f"{remark}. This run does not show the cause", printed)
@@ -99,7 +108,7 @@ def _can_explain(fault: Suspect, result: Result, harm: Harm) -> bool:
         return False
     if not result.verdict.findings[0].operations:  # an exit or an outage
         return fault.began <= harm.seen_at + INSTANT_S
-    if any(effect.undone or effect.is_at_crash_point or effect.kind == "damage" for effect in fault.effects):
+    if fault.has_hit_the_disk:
         return True
     if harm.written_at is not None and fault.began <= harm.written_at + INSTANT_S:
         return True
