@@ -122,7 +122,7 @@ def _validate_text(key: str, text: str) -> str:
     return text
 
 
-def _validate_record(record: Record) -> None:
+def _validate_record(record: Record) -> None:  # noqa: PLR0915 - a case for each record
     """Validate what types cannot express, such as the syntax of addresses and times. Raises ValueError."""
     match record:
         case NetworkRecord():

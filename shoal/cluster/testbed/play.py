@@ -35,7 +35,7 @@ Beside = Callable[[str, LiveTestbed], AbstractAsyncContextManager[None]]
 """A hook that takes the cluster's name and testbed, and returns a context to play the scenario in."""
 
 
-def play(
+def play(  # noqa: PLR0913 - most are optional
     scenario: Scenario,
     name: str = "",
     *,

@@ -102,7 +102,7 @@ class SyscallServer:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _serve_until_exit(self) -> int:
+    async def _serve_until_exit(self) -> int:  # noqa: PLR0915
         """Respond to the program's messages until it exits. Return its exit code."""
         connection, clock = self._running.connection, self._process.clock
         buffer = bytearray(MESSAGE_BYTES_MAX + 1)

@@ -38,7 +38,7 @@ NOT_STARTED_CODE = 126
 class VirtualTimeRuntime(SimulatedRuntime):
     """A Runtime that runs containers of the image "python" with the user's interpreter, on virtual time."""
 
-    def __init__(
+    def __init__(  # noqa: PLR0913 - as every runtime
         self,
         clock: Clock,
         rng: random.Random,

@@ -296,7 +296,7 @@ class VirtualFileIO(io.RawIOBase):
                 os.close(self._fd)
 
 
-def open_stream(
+def open_stream(  # noqa: PLR0913 - those of io.open
     fd: int,
     mode: str = "r",
     buffering: int = -1,
