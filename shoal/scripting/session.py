@@ -26,7 +26,7 @@ from shoal.scenario.docker.client import error_message, ok
 from shoal.scenario.docker.commands import NO_RESULT
 from shoal.scenario.files.load import explain_error, explain_step_error, parse_seconds, with_absolute_folders
 from shoal.scenario.play.background import is_background_step
-from shoal.scenario.play.run import Run, execute_steps_simultaneously
+from shoal.scenario.play.run import Run
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
@@ -231,7 +231,7 @@ class ScriptSession:
         checked = [self._validate_step(_resolve_roles(self, step, next(self._calls))) for step in steps]
 
         async def execute() -> list[tuple[StepResult, FailureFacts]]:
-            done = await execute_steps_simultaneously(self.run, {next(self._steps): step for step in checked})
+            done = await self.run.execute_steps_simultaneously({next(self._steps): step for step in checked})
             return [_take_step_result(self.run, result.number) for result in done]
 
         for result, facts in self.wait_for(execute()):

@@ -31,6 +31,7 @@ from shoal.scenario.docker.commands import TrackedContainer
 from shoal.scenario.docker.container_body import FOREVER
 from shoal.scenario.schema.containers import Folders, ScenarioContainer
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.step_keys import name_of
 from shoal.scenario.validation import data_folders
 
 
@@ -176,7 +177,7 @@ def _translate_compose_names(project: ComposeProjectOnHosts, scenario: Scenario)
             containers[name] = name
             containers.setdefault(container_name(project.model, service, number), name)
     networks = {network_name(project.model, key): run_name(key) for key in project.model.get("networks", ())}
-    made = [getattr(step, "name", "") for step in scenario.timeline]
+    made = [name_of(step) for step in scenario.timeline]
     containers = without_keys(containers, CLIENT, *scenario.containers, *scenario.services, *made)
     networks = without_keys(networks, *PREDEFINED_NAMES, *scenario.networks, *made)
     return replace_names_in_fields(

@@ -11,6 +11,8 @@ from msgspec.structs import replace
 
 from shoal.scenario.docker.commands import TrackedContainer
 from shoal.scenario.schema import model
+from shoal.scenario.schema.step import FaultStep
+from shoal.scenario.schema.step_keys import container_of
 
 ALL = "-*"
 Replicas: TypeAlias = Mapping[str, Sequence[str]]
@@ -45,8 +47,8 @@ def expand_container_lists(part: Part, replicas: Replicas) -> Part:
 
 def expand_replicas_in_step(step: model.AnyStep, replicas: Replicas) -> list[model.AnyStep]:
     """Expand each `web-*` in a step. A step that takes a single container becomes one step per replica."""
-    step, name = expand_container_lists(step, replicas), getattr(step, "container", None)
-    if not isinstance(name, str) or name not in replicas:
+    step, name = expand_container_lists(step, replicas), container_of(step)
+    if name not in replicas:
         return [step]
     if isinstance(step, model.LifecycleStep) and not step.containers:
         return [replace(step, container="", containers=tuple(replicas[name]))]
@@ -107,4 +109,8 @@ def _containers_targeted_by(step: model.AnyStep) -> tuple[str, ...]:
     """
     if not model.is_disruptive_step(step) or isinstance(step, model.CommandStep):
         return ()
-    return getattr(step, "container", ""), *getattr(step, "containers", ()), *getattr(step, "to", ())
+    if isinstance(step, FaultStep):
+        return *step.containers, *step.to
+    if isinstance(step, model.LifecycleStep):
+        return step.container, *step.containers
+    return (container_of(step),)

@@ -19,7 +19,7 @@ from shoal.scenario.docker.client import ok
 from shoal.scenario.planner.evidence.runs import UserTestsResult, is_work
 from shoal.scenario.planner.junit_files import JUnitFiles, RunnerReport
 from shoal.scenario.planner.options import TryCommandOptions
-from shoal.scenario.play.run import Run, execute_steps_simultaneously
+from shoal.scenario.play.run import Run
 from shoal.scenario.results.experiments import TESTS
 from shoal.scenario.results.failed_tests import NAMES_MAX, failed_tests
 from shoal.scenario.schema import model
@@ -82,7 +82,7 @@ class ProjectUnderTest:
         self.fault_names[step.id] = str(type(step).__struct_config__.tag)
         steps = split_by_target(step, self.run.testbed.node_names(), random.Random(0))
         numbered = {next(self._numbers): single for single in steps}
-        for done in await execute_steps_simultaneously(self.run, numbered):
+        for done in await self.run.execute_steps_simultaneously(numbered):
             if done.problem:
                 raise Inconclusive(
                     f'Shoal could not do "{describe_step(numbered[done.number])}": {done.problem}'

@@ -23,6 +23,7 @@ from shoal.scenario.results.outcomes import (
 )
 from shoal.scenario.results.result import FAILED, UNDECIDED, StepResult
 from shoal.scenario.schema.model import AnyStep
+from shoal.scenario.schema.step_keys import container_of
 from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 
 KEPT_MAX = 200_000
@@ -68,7 +69,7 @@ class RunLog:
             reason = f"a run keeps only its last {KEPT_MAX:,} steps: split it into shorter runs"
             self._keep(RUN_IS_COMPLETE.unchecked(reason), None)
         self.steps[done.number] = step, done
-        who, lines = getattr(step, "container", ""), done.said.splitlines() if done.problem else ()
+        who, lines = container_of(step), done.said.splitlines() if done.problem else ()
         self.outputs.extend(Line(at=done.ended, who=who, what=line) for line in lines)
 
     def add_outcome(self, outcome: CheckOutcome, step: int | None = None) -> None:

@@ -8,7 +8,7 @@ Scenario timelines, scripts, tests and labs all drive a Run in the same way. The
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import partial
 
 from msgspec.structs import replace
@@ -61,6 +61,7 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.roles import RoleNotResolved
 from shoal.scenario.schema.step import with_default_id
+from shoal.scenario.schema.step_keys import node_of, source_of
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
@@ -90,7 +91,7 @@ class Run:
             testbed.limitation_messages,
             tests_programs=has_user_programs_under_test(scenario),
         )
-        self.invariants = _new_invariant_runner(testbed, self.parties, self._on_invariant_violated)
+        self.invariants = self._new_invariant_runner()
         self.log: RunLog = RunLog(testbed.now, emit, self.invariants, self.parties)
         self.docker, self._services = docker or DockerClient(testbed), ServiceHistory(self.log.log_progress)
         self.tasks = TaskScope(self._on_task_crashed)
@@ -102,7 +103,7 @@ class Run:
         self.traffic = BackgroundTrafficRunner(
             testbed, self.docker, self.faults, self.tasks, partial(self.log.fail_run, "traffic")
         )
-        self.executor: StepExecutor = _create_step_executor(self)
+        self.executor: StepExecutor = self._create_step_executor()
         self.lifecycle = self.executor.lifecycle
         self.recovery = SwarmRecoveryCheck(testbed, self.docker, lambda: self.parties.tests_programs)
         self._project = ContainerOutageRecorder(
@@ -115,13 +116,45 @@ class Run:
         self.crash: BaseException | None = None
         self._tests_containers = False
         """Whether the user's containers are under test, and not only Shoal's swarm."""
-        self._automatic: ProgramObserver = _new_program_observer(self)
+        self._automatic: ProgramObserver = self._new_program_observer()
         self.script = ScriptActivityTracker(self.log, self._automatic, self.fault_effects)
         self._is_finished = False
         self._aims: dict[int, dict[str, str]] = {}
         self._has_recovered = False
         self._lease_s: float | None = None
         """The lease of the swarm's hosts; None if the run does not wait for them to recover."""
+
+    def _new_invariant_runner(self) -> InvariantRunner:
+        # While users' programs are under test, the swarm itself is only checked regularly.
+        runner = InvariantRunner(
+            (),
+            self._on_invariant_violated,
+            self.testbed.now,
+            self.parties.is_troubled,
+            each_change=lambda: not self.parties.tests_programs,
+        )
+        runner.readers.append(self.parties.record_ineffective_changes)
+        return runner
+
+    def _create_step_executor(self) -> StepExecutor:
+        progress = WaitStepExecutor(
+            self.testbed, self.traffic, self.watches, self.faults, lambda: self.scenario
+        )
+        not_returned = partial(report_failed_undo, self.log)
+        return StepExecutor(self.testbed, self.docker, progress, self.faults, self.tasks, not_returned)
+
+    def _new_program_observer(self) -> ProgramObserver:
+        return ProgramObserver(
+            testbed=self.testbed,
+            docker=self.docker,
+            faults=self.faults,
+            traffic=self.traffic,
+            watches=self.watches,
+            parties=self.parties,
+            say=self.log.log_progress,
+            scenario=lambda: self.scenario,
+            steps=self.log.steps_for_verdict,
+        )
 
     async def start_observers_and_traffic(
         self,
@@ -149,13 +182,22 @@ class Run:
             if not shares_cluster:
                 self._lease_s = first.lease_s
                 testbed.register_observer(self.invariants, closely=True)
-            is_sparse = partial(_should_throttle_snapshots, self, self._services)
-            checking = self.invariants.check_snapshots_periodically(testbed, is_sparse, snapshot_every_s)
+            checking = self.invariants.check_snapshots_periodically(
+                testbed, self._should_throttle_snapshots, snapshot_every_s
+            )
             self.tasks.start(checking, "invariants")
         if testbed.can_stall and not shares_cluster:  # others may pause the hosts of a shared cluster
             self.tasks.start(self.stalls.run(self.tasks), "stalls")
         self.scenario = replace(scenario, traffic=(), watch={}, judge=())
         await self.add_partial_scenario(scenario, records_outages=records_outages)
+
+    def _should_throttle_snapshots(self) -> bool:
+        """Return whether to take snapshots of the swarm's state less often than usual.
+
+        This is the case if polling is expensive on the testbed, the scenario names no invariants, and no
+        swarm service has been seen.
+        """
+        return self.testbed.avoids_polling and not (self.scenario.invariants or self._services.answers)
 
     async def add_partial_scenario(
         self, part: model.Scenario, *, is_scripted: bool = False, records_outages: bool = True
@@ -218,7 +260,7 @@ class Run:
         problem = said = skipped = ""
         facts = NO_FACTS
         self._has_recovered = self._is_finished = False
-        self._tests_containers |= isinstance(step, model.ExecStep) or bool(getattr(step, "source", ""))
+        self._tests_containers |= isinstance(step, model.ExecStep) or bool(source_of(step))
         only_step = model.Scenario(title="", timeline=(step,))
         self.parties.tests_programs |= has_user_programs_under_test(only_step)
         if not isinstance(step, model.ExpectStep):
@@ -243,6 +285,18 @@ class Run:
         report_step_result(self.log, step, done, facts, names_step=names_step)
         return done
 
+    async def execute_steps_simultaneously(self, steps: Mapping[int, model.AnyStep]) -> list[StepResult]:
+        """Execute several kills or pauses simultaneously, or a single step of any kind.
+
+        None of the targeted nodes is restarted or resumed until all of them have gone down.
+        """
+        if len(steps) == 1:
+            return [await self.execute_step(number, step) for number, step in steps.items()]
+        async with self.lifecycle.halt_nodes_together(
+            [node for step in steps.values() if (node := node_of(step))]
+        ):
+            return await asyncio.gather(*(self.execute_step(number, step) for number, step in steps.items()))
+
     # -- the end ----------------------------------------------------------------------------------
 
     async def wait_for_recovery(self) -> bool:
@@ -258,8 +312,17 @@ class Run:
         # A dead host stays a member until its lease ends.
         lease_s = self._lease_s if len(self.docker.living) < len(self.testbed.node_names()) else 0.0
         times = await self.recovery.wait_for_recovery(lease_s + self.scenario.recovery)
-        _report_swarm_recovery(self.log, times, self.scenario.recovery)
+        self._report_swarm_recovery(times)
         return times.everything is not None
+
+    def _report_swarm_recovery(self, times: RecoveryTimes) -> None:
+        """Log whether the swarm has recovered, or which of tables, names and containers was late first."""
+        if times.everything is not None:
+            self.log.add_outcome(SWARM_RECOVERS.held())
+            return
+        cause = "tables" if times.tables is None else "names" if times.names is None else "containers"
+        late = f"Shoal's swarm has not recovered {self.scenario.recovery:g} s after the last fault"
+        self.log.fail_run("recovery", SWARM, f"{late}: {times.reason}", FailureFacts(cause))
 
     async def end_faults_and_check(self, settle_s: float | None = None) -> None:
         """End the faults and the traffic, and give the system ``settle_s``, or else `settle`, to recover."""
@@ -319,7 +382,7 @@ class Run:
         )
         checked = run_checks(evidence, leave_out)
         outcomes = log.all_outcomes([*checked.outcomes, *self.background.outcomes_of_unfinished_steps()])
-        outcomes = [_with_context(outcome, self, self._automatic, output) for outcome in outcomes]
+        outcomes = [self._with_context(outcome, output) for outcome in outcomes]
         result = result_from_observations(evidence, testbed.world, self.seed).with_outcomes(outcomes)
         traffic_names = [spec.name for spec in self.scenario.traffic]
         result = replace(
@@ -333,6 +396,21 @@ class Run:
         )
         return with_cause_from_evidence(result, output.lines)
 
+    def _with_context(self, outcome: CheckOutcome, output: ContainerOutput) -> CheckOutcome:
+        """Add the preceding errors, faults and container output to each finding of an outcome."""
+        verdict = outcome.verdict
+        if not verdict.findings:
+            return outcome
+        printed = [*output.lines, *self.log.outputs]
+        findings = [
+            self._automatic.add_context_to_replica_mismatch(finding, output) for finding in verdict.findings
+        ]
+        findings = [append_disk_fault_remarks(finding, self.faults.faults.values()) for finding in findings]
+        findings = [finding_with_recent_output(finding, printed) for finding in findings]
+        return outcome.with_verdict(
+            Verdict(tuple(findings), verdict.undecided, discounted=verdict.discounted)
+        )
+
     def _on_invariant_violated(self, broken: Finding) -> None:
         text = f"{broken.subject} is broken: {broken.sentence}"
         self.log.fail_run("invariant", broken.subject, text, FailureFacts.of_finding(broken))
@@ -342,80 +420,3 @@ class Run:
         self.log.fail_run("crash", name, f"{name} ended with {error!r}", FailureFacts.of_error(error))
         self.crash = error
         self.is_broken.set()
-
-
-async def execute_steps_simultaneously(run: Run, steps: Mapping[int, model.AnyStep]) -> list[StepResult]:
-    """Execute several kills or pauses simultaneously, or a single step of any kind.
-
-    None of the targeted nodes is restarted or resumed until all of them have gone down.
-    """
-    if len(steps) == 1:
-        return [await run.execute_step(number, step) for number, step in steps.items()]
-    async with run.lifecycle.halt_nodes_together(
-        [node for step in steps.values() if (node := getattr(step, "node", ""))]
-    ):
-        return await asyncio.gather(*(run.execute_step(number, step) for number, step in steps.items()))
-
-
-def _report_swarm_recovery(log: RunLog, times: RecoveryTimes, limit_s: float) -> None:
-    """Log whether the swarm has recovered, or else which of tables, names and containers was late first."""
-    if times.everything is not None:
-        log.add_outcome(SWARM_RECOVERS.held())
-        return
-    cause = "tables" if times.tables is None else "names" if times.names is None else "containers"
-    late = f"Shoal's swarm has not recovered {limit_s:g} s after the last fault"
-    log.fail_run("recovery", SWARM, f"{late}: {times.reason}", FailureFacts(cause))
-
-
-def _with_context(
-    outcome: CheckOutcome, run: Run, automatic: ProgramObserver, output: ContainerOutput
-) -> CheckOutcome:
-    """Add the preceding errors, faults and container output to each finding of an outcome."""
-    verdict = outcome.verdict
-    if not verdict.findings:
-        return outcome
-    printed = [*output.lines, *run.log.outputs]
-    findings = [automatic.add_context_to_replica_mismatch(finding, output) for finding in verdict.findings]
-    findings = [append_disk_fault_remarks(finding, run.faults.faults.values()) for finding in findings]
-    findings = [finding_with_recent_output(finding, printed) for finding in findings]
-    return outcome.with_verdict(Verdict(tuple(findings), verdict.undecided, discounted=verdict.discounted))
-
-
-def _should_throttle_snapshots(run: Run, services: ServiceHistory) -> bool:
-    """Return whether to take snapshots of the swarm's state less often than usual.
-
-    This is the case if polling is expensive on the testbed, the scenario names no invariants, and no swarm
-    service has been seen.
-    """
-    return run.testbed.avoids_polling and not (run.scenario.invariants or services.answers)
-
-
-def _new_invariant_runner(
-    testbed: Testbed, parties: FailureCauseClassifier, report: Callable[[Finding], None]
-) -> InvariantRunner:
-    # While users' programs are under test, the swarm itself is only checked regularly.
-    runner = InvariantRunner(
-        (), report, testbed.now, parties.is_troubled, each_change=lambda: not parties.tests_programs
-    )
-    runner.readers.append(parties.record_ineffective_changes)
-    return runner
-
-
-def _create_step_executor(run: Run) -> StepExecutor:
-    progress = WaitStepExecutor(run.testbed, run.traffic, run.watches, run.faults, lambda: run.scenario)
-    not_returned = partial(report_failed_undo, run.log)
-    return StepExecutor(run.testbed, run.docker, progress, run.faults, run.tasks, not_returned)
-
-
-def _new_program_observer(run: Run) -> ProgramObserver:
-    return ProgramObserver(
-        testbed=run.testbed,
-        docker=run.docker,
-        faults=run.faults,
-        traffic=run.traffic,
-        watches=run.watches,
-        parties=run.parties,
-        say=run.log.log_progress,
-        scenario=lambda: run.scenario,
-        steps=run.log.steps_for_verdict,
-    )

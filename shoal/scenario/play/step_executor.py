@@ -19,6 +19,7 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.step import FaultStep
+from shoal.scenario.schema.step_keys import expected_error_of, node_of
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep, SwarmStep
 from shoal.scenario.worlds.failure_facts import INVALID_NETWORK, INVALID_REQUEST, FailureFacts
 from shoal.scenario.worlds.testbed import (
@@ -221,7 +222,7 @@ class StepExecutor:
 
 def _fault_undo_sort_key(fault: Fault) -> tuple[bool, bool]:
     """Return the sort key for undoing faults: nodes first, then containers, then commands."""
-    return not getattr(fault.step, "node", ""), isinstance(fault.step, model.CommandStep)
+    return not node_of(fault.step), isinstance(fault.step, model.CommandStep)
 
 
 def _certain_statuses(step: model.AnyStep) -> tuple[int, ...]:
@@ -233,7 +234,7 @@ def _certain_statuses(step: model.AnyStep) -> tuple[int, ...]:
 
 def _check_response(outcome: Outcome, step: model.AnyStep) -> None:
     """Raise StepFailed unless a step's request succeeded or, with `fails`, failed with that error."""
-    expected_error = getattr(step, "fails", "")
+    expected_error = expected_error_of(step)
     if is_success_or_unchanged(outcome):
         if expected_error:
             raise StepFailed(

@@ -8,6 +8,7 @@ from shoal.scenario.play.log import RunLog
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
+from shoal.scenario.schema.step_keys import is_optional
 from shoal.scenario.worlds.failure_facts import FailureFacts
 
 NOT_DONE = "not done: "
@@ -28,7 +29,7 @@ def report_step_result(
 
 def report_failed_undo(log: RunLog, fault: Fault, text: str, facts: FailureFacts) -> None:
     """Fail the run because a fault could not be undone. For an optional step, only log it."""
-    if getattr(fault.step, "optional", False):
+    if is_optional(fault.step):
         log.log_progress(f"{NOT_DONE}{text}")
     else:
         what = describe_step(fault.step)

@@ -25,14 +25,14 @@ from shoal.scenario.play.delays import ScheduleDelayTracker, describe_blocking_s
 from shoal.scenario.play.deployment import DeploymentResult, deploy
 from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.play.progress import mark_faults_that_hit_working_system
-from shoal.scenario.play.run import Run, execute_steps_simultaneously
+from shoal.scenario.play.run import Run
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import INTERRUPTED, SET_UP, Result
 from shoal.scenario.schema import model
-from shoal.scenario.schema.crash_point import crash_point_of
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.roles import roles_of
+from shoal.scenario.schema.step_keys import container_of, crash_point_of, node_of, source_of
 from shoal.scenario.schema.targets import are_simultaneous
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
@@ -196,7 +196,7 @@ class TimelinePlayer:
                 if is_background_step(step):
                     await asyncio.sleep(0)  # it begins before the next step
             elif steps:
-                for result in await execute_steps_simultaneously(self._run, steps):
+                for result in await self._run.execute_steps_simultaneously(steps):
                     self._meter.on_step_finished(result)
         await _wait_for_all_tasks(concurrent_steps)
 
@@ -286,9 +286,9 @@ class TimelinePlayer:
         This keeps a slow restart on a busy machine from failing the step.
         """
         run = self._run
-        used = getattr(step, "container", ""), getattr(step, "source", "")
+        used = container_of(step), source_of(step)
         names = [name for name in run.docker.containers if name in used]
-        nodes = [getattr(step, "node", ""), *(run.docker.containers[name].node for name in names)]
+        nodes = [node_of(step), *(run.docker.containers[name].node for name in names)]
         for fault in run.faults.active_faults():
             away = fault.step
             if fault.is_armed or crash_point_of(step):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from shoal.node.model.crash_points import Call, When
-from shoal.scenario.schema.step import Step
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 
@@ -38,8 +37,3 @@ class CrashPoint(Struct, frozen=True, kw_only=True):
         counted = f"{call} {self.nth}" if self.nth else f"{article} {call}"
         file = self.file if self.file.isprintable() else ascii(self.file)
         return f"{moment} {counted} of {file}" if file else f"{moment} {counted}"
-
-
-def crash_point_of(step: Step) -> CrashPoint | None:
-    """Return the crash point of a `kill`; None for every other step."""
-    return getattr(step, "point", None)

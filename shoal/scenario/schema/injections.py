@@ -105,9 +105,9 @@ def _expand_partition_shape(step: PartitionStep, nodes: Sequence[str]) -> Partit
 
 def _check_fault_scope(step: FaultStep, planes: Sequence[Plane]) -> None:
     """Raise InvalidParameter if a fault's scope can match no traffic on its planes."""
-    direction = Direction.OUTGOING if getattr(step, "one_way", False) else step.direction
+    direction = Direction.OUTGOING if isinstance(step, PartitionStep) and step.one_way else step.direction
     for plane in planes:
-        if plane in WITHOUT_PEERS and (step.peers or getattr(step, "groups", ())):
+        if plane in WITHOUT_PEERS and (step.peers or (isinstance(step, PartitionStep) and step.groups)):
             raise InvalidParameter(
                 f"traffic of the {plane} plane goes to no other node: name only the nodes that have the fault"
             )
@@ -115,7 +115,7 @@ def _check_fault_scope(step: FaultStep, planes: Sequence[Plane]) -> None:
             raise InvalidParameter(f"the {plane} plane has no {direction} traffic: leave out the direction")
     if step.networks and not _WITH_NETWORKS & {*planes}:
         raise InvalidParameter(f"traffic of the {planes[0]} plane is in no network: leave out the networks")
-    if getattr(step, "flows", Flows.ALL) is not Flows.ALL and not _WITH_FLOWS & {*planes}:
+    if isinstance(step, PartitionStep) and step.flows is not Flows.ALL and not _WITH_FLOWS & {*planes}:
         raise InvalidParameter(f"the {planes[0]} plane does not track connections: leave out the flows")
 
 

@@ -198,7 +198,9 @@ def is_disruptive_step(step: Step) -> bool:
 
 def fault_duration_of(step: Step) -> float:
     """Return the duration in seconds (the key `for`) of a fault, kill or pause; 0 for any other step."""
-    return float(getattr(step, "lasts", 0.0))
+    if isinstance(step, FaultStep | KillStep | PauseStep | DiskStep | CommandStep):
+        return float(step.lasts)
+    return 0.0
 
 
 class CreateNetworkStep(Step, tag="create-network", frozen=True, kw_only=True):

@@ -22,7 +22,7 @@ def step_problems(step: model.AnyStep, key: Key = ()) -> Iterator[Problem]:
             yield key, reason
         if isinstance(step, model.StartStep) and {step.pick, step.nodes} & {"one", "minority", "majority"}:
             yield key, "the seed would pick others than those that are down: give the kill a time in for"
-        if step.nodes and getattr(step, "loses_files", False):
+        if step.nodes and isinstance(step, model.RestartStep) and step.loses_files:
             yield (*key, "loses_files"), "only a container can lose its files: write containers, not nodes"
     if isinstance(step, model.DamageStep):
         if (step.flip > 0) == (step.truncate > 0) or not 0 <= step.flip <= FLIPS_MAX or step.truncate < 0:

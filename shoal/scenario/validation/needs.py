@@ -15,6 +15,7 @@ from shoal.scenario.schema.fault_steps import ClockSkewStep, StoreMemberLostStep
 from shoal.scenario.schema.injections import skews_only_host_clocks
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.programs import all_programs, container_specs_for_targets, is_python, node_names
+from shoal.scenario.schema.step_keys import expected_error_of, name_of, service_of
 from shoal.scenario.schema.swarm_steps import UpdateServiceStep
 from shoal.scenario.validation.data_folders import ADVICE, disk_fault_targets, targets_without_data_folders
 from shoal.scenario.validation.limits import Key, Problem
@@ -201,9 +202,9 @@ def _is_image_version_pinned(image: str) -> bool:
 def _expects_failure(scenario: Scenario, number: int) -> bool:
     """Return whether the scenario expects step ``number``, or the tasks of that step's service, to fail."""
     step = scenario.timeline[number]
-    if getattr(step, "fails", ""):
+    if expected_error_of(step):
         return True
-    service = getattr(step, "name", None) or getattr(step, "service", None)
+    service = name_of(step) or service_of(step) or None
     return any(
         later.task_error or later.running == 0 or later.update not in (None, "completed")
         for later in scenario.timeline[number:]

@@ -10,7 +10,6 @@ from shoal.node.errors import NodeError
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import ScenarioChaos
 from shoal.scenario.schema.containers import ContainerOrServiceSpec
-from shoal.scenario.schema.crash_point import crash_point_of
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep, StoreMemberLostStep
 from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.model import Scenario
@@ -20,6 +19,7 @@ from shoal.scenario.schema.roles import busiest_candidates, is_role, roles_of
 from shoal.scenario.schema.rules import rule_problems
 from shoal.scenario.schema.services import ScenarioService
 from shoal.scenario.schema.step import FaultStep, with_default_id
+from shoal.scenario.schema.step_keys import StepWithContainer, crash_point_of, service_of
 from shoal.scenario.schema.swarm_steps import CreateServiceStep, RemoveNodeStep, SwarmStep, UpdateNodeStep
 from shoal.scenario.schema.targets import has_several_targets
 from shoal.scenario.schema.variables import variable_problems
@@ -139,15 +139,13 @@ class _UndefinedNameChecker:
             yield from self._check_names((*key, "containers"), step.containers, self._containers, "container")
         elif isinstance(step, model.LifecycleStep | model.DiskStep):
             yield from self._check_target(key, step)
-        elif isinstance(container := getattr(step, "container", None), str) and not model.is_local_exec_step(
-            step
-        ):
-            yield from self._check_name((*key, "container"), container, self._containers, "container")
+        elif isinstance(step, StepWithContainer) and not model.is_local_exec_step(step):
+            yield from self._check_name((*key, "container"), step.container, self._containers, "container")
         if isinstance(step, model.RunStep):
             yield from self._check_program((*key, "container"), step.container)
         if isinstance(step, CreateServiceStep):
             yield from self._check_service((*key, "service"), step.service)
-        elif isinstance(service := getattr(step, "service", ""), str) and service:
+        elif service := service_of(step):
             yield from self._check_name((*key, "service"), service, self._services, "service")
         if isinstance(step, (model.ConnectStep, model.DisconnectStep)):
             yield from self._check_name((*key, "network"), step.network, self._networks, "network")
