@@ -1,7 +1,7 @@
 # The commands for this project. Each one first creates or updates .venv, so you do not have to install anything.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all quick coverage docs bench differential fresh stock compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
+.PHONY: help demo test test-all quick coverage docs samples bench differential fresh stock compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
 MAKEFLAGS += --no-print-directory
 
 # No container of a test or benchmark reaches the internet.
@@ -96,6 +96,9 @@ nemesis: dev ## use and break a cluster at the same time: make nemesis SECONDS=3
 docs: ## build the documentation as a website, and check all links
 	@sh requirements/setup.sh docs
 	@$(PYTHON_HERE) docs/build.py
+
+samples: dev ## renew the sample outputs and pictures of the manual from real runs, as root; only some: make samples ONLY=try.md
+	@$(PYTHON_HERE) -m tests.tools.samples $(ONLY) $(ARGS)
 
 check: dev ## check formatting, types, imports, generated code, pages and wording
 	@echo "ruff check";        $(PYTHON_HERE) -m ruff check --quiet .

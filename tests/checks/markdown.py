@@ -1,10 +1,12 @@
-"""Cuts a Markdown page into its sections."""
+"""Lists the pages of the manual, and cuts a page into its sections."""
 
 from __future__ import annotations
 
 import re
 from pathlib import Path
 
+ROOT = Path(__file__).resolve().parents[2]
+PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/README.md")])
 FENCE_OR_HEADING = re.compile(r"^```.*?^```$|^(#+) ([^\n]+)", re.DOTALL | re.MULTILINE)
 
 

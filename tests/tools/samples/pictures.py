@@ -1,0 +1,41 @@
+"""The scripts that take the pictures of the manual, and the checksums of their results."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from pathlib import Path
+
+from tests.checks.markdown import ROOT
+from tests.tools.samples.declarations import Script, digest
+
+FOLDER = ROOT / "docs/images"
+DIGESTS = Path(__file__).with_name("pictures.json")
+SCREENSHOT = f"PYTHONPATH={shlex.quote(str(ROOT))} python -m tests.tools.samples.screenshot"
+CLUSTER = """\
+shoal up -d >up.txt 2>&1
+eval "$(shoal env node-1)"
+docker network create -d overlay --attachable app
+docker run -d --name db --network app redis
+docker service create --name web --replicas 3 --network app nginx
+eval "$(shoal env node-2)"
+docker run -d --name client --network app alpine ping -i 0.2 db
+eval "$(shoal env node-3)"
+docker run -d --name probe --network app alpine ping -i 0.3 db"""
+SENTINEL = "shoal play examples/gallery/sentinel/master-cut-off.yaml --report run.html || test $? = 1"
+PICTURES = {
+    FOLDER / "page.png": Script((CLUSTER, f"{SCREENSHOT} page")),
+    FOLDER / "report.png": Script((SENTINEL, f"{SCREENSHOT} report"), images=("redis:7",)),
+}
+
+
+def is_intact(picture: Path) -> bool:
+    """Return whether a picture is as `make samples` has written it."""
+    recorded = json.loads(DIGESTS.read_text()).get(picture.name)
+    return picture.exists() and recorded == digest(picture.read_bytes())
+
+
+def record(picture: Path) -> None:
+    """Note the checksum of a picture that has just been taken."""
+    digests = json.loads(DIGESTS.read_text()) | {picture.name: digest(picture.read_bytes())}
+    DIGESTS.write_text(json.dumps(digests, indent=2, sort_keys=True) + "\n")

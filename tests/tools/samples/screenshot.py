@@ -1,0 +1,40 @@
+"""Takes one picture in Chromium, in the folder and network namespace of a script of pictures.py."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+from playwright.sync_api import expect
+
+from tests.shoal.web.browser import address_in, headline, opened
+from tests.tools.samples.pictures import FOLDER
+
+TRAFFIC_MS = 8000
+"""How long packets fill the timeline, before the fault and during it."""
+
+
+def live_page() -> None:
+    with opened(address_in(Path("up.txt").read_text())) as page:
+        page.set_viewport_size({"width": 1400, "height": 720})
+        page.get_by_role("button", name=re.compile(r"^app\b")).first.click()
+        page.wait_for_timeout(TRAFFIC_MS)
+        subprocess.run(
+            ["shoal", "chaos", "partition", "node-3", "--plane", "data", "--for", "1m"], check=True
+        )
+        expect(headline(page)).to_contain_text("node-3")
+        page.wait_for_timeout(TRAFFIC_MS)
+        page.screenshot(path=FOLDER / "page.png")
+
+
+def report() -> None:
+    with opened(Path("run.html").resolve().as_uri()) as page:
+        page.set_viewport_size({"width": 1000, "height": 780})
+        expect(page.get_by_text("confirmed writes were lost").first).to_be_visible()
+        page.screenshot(path=FOLDER / "report.png")
+
+
+if __name__ == "__main__":
+    {"page": live_page, "report": report}[sys.argv[1]]()
