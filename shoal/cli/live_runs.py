@@ -18,7 +18,7 @@ from shoal.cli.seeds import SeedSearchRequest, search_for_failures
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.terminal import print_stderr_line
 from shoal.cluster.processes import ignored_interrupts
-from shoal.cluster.testbed.compose import project_env_var_assignments
+from shoal.cluster.testbed.compose.runner import project_env_var_assignments
 from shoal.cluster.testbed.folder_copies import copy_data_folders
 from shoal.cluster.testbed.play import play
 from shoal.cluster.testbed.testbed import LiveTestbed

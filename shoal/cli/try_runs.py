@@ -19,7 +19,11 @@ from shoal.cli.results import Report, ResultWriter
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.terminal import set_status_line
 from shoal.cluster.record import ClusterError
-from shoal.cluster.testbed.compose import ComposeProgressLogger, project_env_var_assignments, read_model
+from shoal.cluster.testbed.compose.runner import (
+    ComposeProgressLogger,
+    project_env_var_assignments,
+    read_model,
+)
 from shoal.cluster.testbed.compose_files import find_compose_files, locate_project
 from shoal.cluster.testbed.stages import require_published_ports_free, run_experiments_on_live_cluster
 from shoal.cluster.testbed.tests_service import refuse_compose_command, with_tests_service

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from shoal.cluster.testbed.compose import project_env_var_assignments, read_model
+from shoal.cluster.testbed.compose.runner import project_env_var_assignments, read_model
 from shoal.engines.engine import Engine, EngineOptions
 from shoal.guest.archives.images import ImageSources
 from shoal.guest.choice import EngineChoice

@@ -75,7 +75,7 @@ def load_scenario_and_choose_engine(
 
 
 def _read_model(paths: Sequence[Path], variables: Mapping[str, str] | None = None) -> Mapping[str, Any]:
-    from shoal.cluster.testbed.compose import read_model  # slow to import
+    from shoal.cluster.testbed.compose.runner import read_model  # slow to import
 
     return read_model(paths, variables=variables)
 

@@ -16,7 +16,7 @@ from typing import Any
 
 from msgspec import structs
 
-from shoal.cluster.testbed.compose import read_model
+from shoal.cluster.testbed.compose.runner import read_model
 from shoal.cluster.testbed.refusals import check_scenario_is_playable
 from shoal.guest.archives.images import ONLY_REGISTRIES, ImageSources
 from shoal.guest.inputs import hashes_by_input_group, inputs_changed_since_run, save_run_input_hashes

@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner, read_model
+from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, ComposeProjectRunner, read_model
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.judge.verdict import Undecided
 from shoal.scenario.compose.project import DeployableComposeProject

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import reserve_temporary_cluster_name
-from shoal.cluster.testbed.compose import read_model
+from shoal.cluster.testbed.compose.runner import read_model
 from shoal.cluster.testbed.play import play as play_live
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.engines.choice import create_engine

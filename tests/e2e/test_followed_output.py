@@ -9,8 +9,8 @@ import pytest
 
 import shoal
 from shoal.cluster import lifecycle
-from shoal.cluster.testbed.compose import ComposeWarning
-from shoal.cluster.testbed.compose_warnings import parse_compose_warnings
+from shoal.cluster.testbed.compose.runner import ComposeWarning
+from shoal.cluster.testbed.compose.warnings import parse_compose_warnings
 from shoal.cluster.testbed.play import play
 from shoal.node.edge.telemetry.output_journal import JOURNALS
 from shoal.scenario.files.load import parse

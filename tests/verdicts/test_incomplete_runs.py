@@ -11,7 +11,7 @@ import pytest
 
 import shoal
 from shoal.cluster.record import Cluster, NodeEntry
-from shoal.cluster.testbed import compose
+from shoal.cluster.testbed.compose import runner
 from shoal.cluster.testbed.crash_logs import NodeCrashLogScanner
 from shoal.judge import Verdict
 from shoal.node.config import NodeConfig
@@ -152,7 +152,7 @@ def test_the_command_that_repeats_a_project_has_its_variables(tmp_path, monkeypa
     given = {"APP_TAG": "a b", "PLAIN": "1", "DB_PASSWORD": "x", "DB": "pg://u:x@db", "COMPOSE_PROFILES": "p"}
     for name, value in given.items():
         monkeypatch.setenv(name, value)
-    assert compose.project_env_var_assignments(file) == [
+    assert runner.project_env_var_assignments(file) == [
         'APP_TAG="$APP_TAG"',
         "COMPOSE_PROFILES=p",
         'DB="$DB"',

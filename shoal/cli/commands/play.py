@@ -47,7 +47,7 @@ def command(
     from msgspec import structs
 
     from shoal.cli.live_runs import LiveScenarioRunner
-    from shoal.cluster.testbed.compose import read_model
+    from shoal.cluster.testbed.compose.runner import read_model
     from shoal.scenario.files.load import ScenarioError, load
     from shoal.scenario.worlds.testbed import Unsupported
 

@@ -59,7 +59,7 @@ def check(files: tuple[Path, ...], as_json: bool) -> int:
 
 def _load_for_check(file: Path) -> Scenario:
     """Read and validate a scenario, with its Compose project if possible. Raises ScenarioError."""
-    from shoal.cluster.testbed.compose import InvalidComposeProject, read_model
+    from shoal.cluster.testbed.compose.runner import InvalidComposeProject, read_model
     from shoal.scenario.files.load import ScenarioError, read_file, resolve_references
     from shoal.scenario.worlds.testbed import Unsupported
 

@@ -16,6 +16,7 @@ from shoal.node.edge.telemetry.log_lines import read
 from shoal.scenario.worlds.crashes import NodeCrashCollector
 
 REPLACED = "image.replaced"
+MISSING_IMAGES_MAX = 100
 
 
 class NodeCrashLogScanner:
@@ -41,6 +42,8 @@ class NodeCrashLogScanner:
         """An error message if the cluster's disk was ever full, so that writes failed; otherwise ""."""
         self.stand_ins: dict[tuple[str, str], str] = {}
         """A message for each (node, image) where a built-in image is used instead, even from earlier runs."""
+        self.missing_images: dict[str, None] = {}
+        """The images that a node has needed while no registry was reachable."""
         if not is_new:
             for node in self._hosts:
                 for line in self._read_new_lines(node):
@@ -77,6 +80,8 @@ class NodeCrashLogScanner:
             self.troubles[f"{node} has waited too long for {fields['waited_for']}: {timeouts.REMEDY}"] = None
         elif fields["event"] == "host.change_ineffective":  # a snapshot misses it if the host dies first
             self.troubles[f"on {node}, {fields['change']}"] = None
+        elif fields["event"] == "image.missing" and len(self.missing_images) < MISSING_IMAGES_MAX:
+            self.missing_images[fields["image"]] = None
         elif fields["event"] == REPLACED:
             self.stand_ins[node, fields["image"]] = message = (
                 f"{node} has a built-in image in the place of {fields['image']}, which was not pulled: "

@@ -9,7 +9,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
-from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner, Log, read_model
+from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, ComposeProjectRunner, Log, read_model
 from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
 from shoal.cluster.testbed.images.wanted import wanted_images
 from shoal.cluster.testbed.interrupts import run_until_interrupt

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
-from shoal.cluster.testbed.compose import ComposeProgressLogger, Log, read_model
+from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, Log, read_model
 from shoal.cluster.testbed.stages import require_published_ports_free, run_experiments_on_live_cluster
 from shoal.judge.verdict import Line
 from shoal.scenario.compose.project import DeployableComposeProject

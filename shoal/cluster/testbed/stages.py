@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
 from shoal.cluster.testbed.call_follower import CallFollower
-from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner
+from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, ComposeProjectRunner
 from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
 from shoal.cluster.testbed.images.wanted import wanted_images
 from shoal.cluster.testbed.interrupts import run_until_interrupt

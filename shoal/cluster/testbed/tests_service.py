@@ -11,9 +11,9 @@ import json
 from collections.abc import Sequence
 from pathlib import PurePath
 
-from shoal.cluster.testbed.compose import ComposeProjectRunner
-from shoal.cluster.testbed.compose_readiness import POLL_S
-from shoal.cluster.testbed.compose_refusals import describe_unsupported_keys
+from shoal.cluster.testbed.compose.readiness import POLL_S
+from shoal.cluster.testbed.compose.refusals import describe_unsupported_keys
+from shoal.cluster.testbed.compose.runner import ComposeProjectRunner
 from shoal.machine import timeouts
 from shoal.scenario.compose import deploy
 from shoal.scenario.compose.idle import unescaped, with_services_enabled

@@ -24,7 +24,7 @@ from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.cluster.record import require_running_cluster
-from shoal.cluster.testbed.compose import build_images
+from shoal.cluster.testbed.compose.runner import build_images
 from shoal.cluster.testbed.images.copies import layer_stores_folder
 from shoal.cluster.testbed.images.hosts import HostImages
 from shoal.cluster.testbed.images.supply import ImageSupplier

@@ -14,7 +14,7 @@ import threading
 from msgspec.structs import replace
 
 from shoal.cluster.record import ClusterError
-from shoal.cluster.testbed.compose import ComposeProgressLogger, ComposeProjectRunner
+from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, ComposeProjectRunner
 from shoal.cluster.testbed.folder_copies import copy_data_folders
 from shoal.cluster.testbed.images.hosts import HostImages, ImageTransferFailed
 from shoal.cluster.testbed.temporary import temporary_cluster

@@ -1,4 +1,4 @@
-"""Decides how a Compose project becomes part of a scenario. shoal/cluster/testbed/compose.py runs it.
+"""Decides how a Compose project becomes part of a scenario. shoal/cluster/testbed/compose/ runs it.
 
 The container of a service has the service's name, so steps can name it. Services on several hosts get overlay
 networks. One more container, `client`, is in all networks: it has ping and wget, which many images lack.

@@ -9,7 +9,7 @@ import pytest
 
 from shoal.cli.commands.scenario import check
 from shoal.cli.results import ResultWriter
-from shoal.cluster.testbed.compose import read_model
+from shoal.cluster.testbed.compose.runner import read_model
 from shoal.cluster.testbed.compose_files import (
     compose_command,
     find_compose_files,

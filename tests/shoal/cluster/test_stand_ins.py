@@ -9,7 +9,7 @@ from unittest.mock import AsyncMock, MagicMock
 import pytest
 
 from shoal.cluster.record import Cluster, NodeEntry
-from shoal.cluster.testbed.compose import ComposeProjectRunner
+from shoal.cluster.testbed.compose.runner import ComposeProjectRunner
 from shoal.cluster.testbed.crash_logs import NodeCrashLogScanner
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from shoal.cluster.testbed.compose import ComposeProjectRunner, read_model
+from shoal.cluster.testbed.compose.runner import ComposeProjectRunner, read_model
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.play import temporary_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed

@@ -14,7 +14,13 @@ from pathlib import Path
 from typing import Any
 
 from shoal.cluster.live import compose_binary
-from shoal.cluster.testbed import compose_secrets
+from shoal.cluster.testbed.compose import secrets
+from shoal.cluster.testbed.compose.idle import idle_definition
+from shoal.cluster.testbed.compose.readiness import ProjectStartFailed, wait_for_container
+from shoal.cluster.testbed.compose.refusals import describe_unsupported_keys
+from shoal.cluster.testbed.compose.removal import remove_project
+from shoal.cluster.testbed.compose.volumes import volumes_by_host
+from shoal.cluster.testbed.compose.warnings import parse_compose_warnings, parse_engine_warnings
 from shoal.cluster.testbed.compose_files import (
     COMPOSE_VARIABLES,
     compose_command,
@@ -22,12 +28,6 @@ from shoal.cluster.testbed.compose_files import (
     run_command,
     run_compose_config,
 )
-from shoal.cluster.testbed.compose_idle import idle_definition
-from shoal.cluster.testbed.compose_readiness import ProjectStartFailed, wait_for_container
-from shoal.cluster.testbed.compose_refusals import describe_unsupported_keys
-from shoal.cluster.testbed.compose_removal import remove_project
-from shoal.cluster.testbed.compose_volumes import volumes_by_host
-from shoal.cluster.testbed.compose_warnings import parse_compose_warnings, parse_engine_warnings
 from shoal.cluster.testbed.images.builds import with_prebuilt_images
 from shoal.cluster.testbed.images.hosts import docker_environment_for_socket
 from shoal.cluster.testbed.images.wanted import read_dockerfiles
@@ -109,7 +109,7 @@ def read_model(
     From then on, reports mask the project's secrets.
     """
     paths = _as_paths(file)
-    compose_secrets.learn_unparsed_env_files(paths)
+    secrets.learn_unparsed_env_files(paths)
     done, named = run_compose_config(paths, variables=variables), ", ".join(map(str, paths))
     if done.returncode:
         depends_on_caller = "required variable" in done.stderr or "env file" in done.stderr
@@ -124,8 +124,8 @@ def read_model(
             f"If that file has services, use another Compose: {compose_binary.install_instructions()}"
         )
     # Tests on this machine may use the secrets of a service that does not start.
-    whole = compose_secrets.read_all_profiles(paths, variables or {}, warn) or model
-    compose_secrets.learn_project_secrets(paths, whole, variables or {}, warn)
+    whole = secrets.read_all_profiles(paths, variables or {}, warn) or model
+    secrets.learn_project_secrets(paths, whole, variables or {}, warn)
     model, whole = with_prebuilt_images(model), with_prebuilt_images(whole)
     if reason := next(describe_unsupported_keys(model), None):
         raise InvalidComposeProject(f"{named}: {reason}")
