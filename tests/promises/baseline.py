@@ -17,11 +17,12 @@ from pathlib import Path
 import yaml
 
 from tests.promises import outputs, surface
+from tests.promises.returned import returned
 
 BASELINE = Path(__file__).with_name("surface.yaml")
 PARTS = {
     part.__name__: part
-    for part in (surface.declared, outputs.simulated, outputs.live, outputs.labs, outputs.doctor)
+    for part in (surface.declared, returned, outputs.simulated, outputs.live, outputs.labs, outputs.doctor)
 }
 SHARED_CHARACTERS_MIN = 150
 

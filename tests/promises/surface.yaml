@@ -2457,7 +2457,7 @@ declared:
           allowed:
             .: [is array]
             '[]': [is string]
-          answers: &id051
+          answers: &id053
             .: [is array]
             '[]':
               .: [is object]
@@ -3535,7 +3535,7 @@ live:
   status:
     .: [is object]
     name: [is string]
-    nodes: &id056
+    nodes: &id058
       .: [is array]
       '[]':
         .: [is object]
@@ -3562,7 +3562,7 @@ live:
         container: [is string]
         port: [is number]
         protocol: [is string]
-    services: &id057
+    services: &id059
       .: [is array]
       '[]':
         .: [is object]
@@ -3578,6 +3578,74 @@ live:
   web:
     .: [is object]
     address: [is string]
+returned:
+  shoal:
+    Swarm:
+      faults: &id051 [at, dropped_before, ended, ended_by, hits, id, idle, is_drawn, is_lower_bound, is_over, kind, matched, met_working_system, notes, step, swarm_hits,
+        unit, unreached, what]
+      workload:
+        finish: &id052
+          .: [allows, as_json, began, confirmed, doubled, ended, lost, model, name, notes, sentence, verdict]
+          anomalies: [is_forbidden, links, name, sentence, transactions]
+          basis: [containers, down, every_s, has_final_reads, has_leftovers, is_excused, isolation, may_differ, not_recovered, settle_s, stopped, unsettled]
+          operations: [argument, began, client, container, ended, function, has_values, is_lost, is_unreadable, key, kind, outcome, phase, result, said, to_judge_operation,
+            value, values]
+          outages: [began, ended, is_slow, kind]
+          risks: [after, before, during, step]
+    play:
+      .: [allowed, as_json, broken, engine_reason, errors, failures, headline, lasted_s, moments, notes, passed, replay_differs, seed, stubs, title, troubles, undecided,
+        verdict, versions, world]
+      answers: [at, container, is_slow, ok, said, subject, until, watch]
+      assertions: [is_broken, is_reached, kind, location, message, must_be_reached]
+      faults: *id051
+      guest:
+        .: [calls, confirmation, date, fingerprint, first_forced, forced, has_repeated, id, inputs, mode, output, warning]
+        describe_replay_mismatch:
+          ():
+            named: ['#2', = ()]
+            wanted: ['#1', required]
+      messages: [arrived, at, source, target, times, what]
+      new_output: [at, what, who]
+      printed: [at, what, who]
+      recoveries: [after_s, ended, has_pinged, names_s, reason, step, tables_s, what]
+      risks:
+        ():
+          step: ['#1', required]
+      rivals: [began, containers, ended, value, watch]
+      run_log: [at, what, who]
+      samples: [at, ended, ok, said, status, took_s, traffic]
+      services:
+        .: [name, node, state]
+        outages: [began, ended, later, why]
+      steps: [aimed, began, ended, is_skipped, kind, late_s, number, problem, said, subject, what, why_late]
+      story: [at, what, who]
+      traffic:
+        .: [name, traffic]
+        faults:
+          .: [at, step, what]
+          after: [error_rate, failed, p50_s, p95_s, p99_s, requests]
+          before: [error_rate, failed, p50_s, p95_s, p99_s, requests]
+          during: [error_rate, failed, p50_s, p95_s, p99_s, requests]
+        total: [error_rate, failed, p50_s, p95_s, p99_s, requests]
+      workloads: *id052
+  shoal.judge:
+    Finding:
+      exchanges: [at, what, who]
+      packets: [at, what, who]
+      printed: [at, what, who]
+    Isolation:
+      anomalies:
+        .: [at, name, operations, sentence]
+        links: [key, kind, sentence]
+      breaking:
+        .: [at, name, operations, sentence]
+        links: [key, kind, sentence]
+      shown:
+        .: [at, name, operations, sentence]
+        links: [key, kind, sentence]
+    judge:
+      .: [doubled, figures, headlines, isolation, sentence, verdict]
+      lost: [doubt, number, writes]
 simulated:
   certs list:
     .: [is array]
@@ -3820,7 +3888,7 @@ simulated:
         packets: [is array]
         printed: [is array]
         text: [is string]
-    faults: &id052
+    faults: &id054
       .: [is array]
       '[]':
         .: [is object, met_working_system]
@@ -3853,7 +3921,7 @@ simulated:
     notes: [is array]
     passed: [is boolean]
     printed: [is array]
-    recoveries: &id053
+    recoveries: &id055
       .: [is array]
       '[]':
         .: [is object]
@@ -3870,7 +3938,7 @@ simulated:
     samples: [is array]
     seed: [is number]
     services: [is array]
-    steps: &id054
+    steps: &id056
       .: [is array]
       '[]':
         .: [is object]
@@ -4012,7 +4080,7 @@ simulated:
   sim:
     .: [guest, is object]
     allowed: [is array]
-    answers: *id051
+    answers: *id053
     assertions: [is array]
     broken: [is array]
     engine_reason: [is string]
@@ -4046,7 +4114,7 @@ simulated:
             what: [is string]
             who: [is string]
         text: [is string]
-    faults: *id052
+    faults: *id054
     headline: [is string]
     lasted_s: [is number]
     messages: [is array]
@@ -4061,7 +4129,7 @@ simulated:
     notes: [is array]
     passed: [is boolean]
     printed: [is array]
-    recoveries: *id053
+    recoveries: *id055
     replay_differs: [is string]
     rivals: [is array]
     samples:
@@ -4076,7 +4144,7 @@ simulated:
         traffic: [is number]
     seed: [is number]
     services: [is array]
-    steps: *id054
+    steps: *id056
     story:
       .: [is array]
       '[]':
@@ -4096,7 +4164,7 @@ simulated:
           .: [is array]
           '[]':
             .: [is object]
-            after: &id055
+            after: &id057
               .: [is object]
               error_rate: [is number]
               failed: [is number]
@@ -4105,12 +4173,12 @@ simulated:
               p99_s: [is number]
               requests: [is number]
             at: [is number]
-            before: *id055
-            during: *id055
+            before: *id057
+            during: *id057
             step: [is number]
             what: [is string]
         name: [is string]
-        total: *id055
+        total: *id057
         traffic: [is number]
     troubles: [is array]
     undecided: [is array]
@@ -4136,9 +4204,9 @@ simulated:
   status:
     .: [is object]
     name: [is string]
-    nodes: *id056
+    nodes: *id058
     open: [is array]
-    services: *id057
+    services: *id059
   tables:
     .: [is array]
     '[]':

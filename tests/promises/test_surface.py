@@ -1,4 +1,4 @@
-"""What the last release promised still works. CONTRIBUTING.md tells how to renew surface.yaml."""
+"""What the last release promised still works. docs/contributing/release.md tells how to renew surface.yaml."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ import pytest
 
 import shoal.judge
 from tests.promises.baseline import BASELINE, broken, read, write
+from tests.promises.returned import returned
 from tests.promises.surface import TAUGHT
 
 ROOT = Path(__file__).parents[2]
@@ -28,11 +29,18 @@ def changes(checkout, part, folder):
 @pytest.mark.parametrize(
     "part",
     # The doctor fetches the programs of images that this machine lacks.
-    ["declared", "simulated", "live", "labs", "doctor"],
+    ["declared", "returned", "simulated", "live", "labs", "doctor"],
 )
 @pytest.mark.long
 def test_nothing_of_the_last_release_is_gone(part, tmp_path):
     assert changes(ROOT, part, tmp_path) == [], "keep the old name as an alias"
+
+
+def test_methods_that_only_the_release_0_5_lacked_are_back():
+    assert {
+        ("shoal", "play", "workloads", "operations", "judged"),
+        ("shoal", "play", "guest", "difference", "()", "wanted", "#1"),
+    } <= set(returned({}))
 
 
 def test_the_baseline_has_the_fields_of_every_command_with_json():
@@ -87,6 +95,7 @@ def test_planted_breaks_are_found_and_moved_modules_are_not(tmp_path):
         "def wait_until(": "def await_until(",
         '"/networks/prune"': '"/networks/clean"',
         '"SHOAL_HOME"': '"SHOAL_PLACE"',
+        "describe_replay_mismatch": "describe_mismatch",
         "bridge_macs": "macs",
         "    aim: str": "    goal: str",
     }
@@ -105,3 +114,4 @@ def test_planted_breaks_are_found_and_moved_modules_are_not(tmp_path):
         "settings / variables / SHOAL_NODE_BRIDGE_MACS is gone",
         "variables / SHOAL_HOME is gone",
     ]
+    assert changes(copy, "returned", tmp_path) == ["shoal / play / guest / describe_replay_mismatch is gone"]

@@ -117,3 +117,5 @@ class GuestRun(msgspec.Struct, frozen=True, kw_only=True):
         if changed:
             return f"this is no replay of {wanted}. What has changed: {'; '.join(changed)}"
         return f"this is no replay of {wanted}, though no input has changed: is it the same seed?"
+
+    difference = describe_replay_mismatch  # its name before 0.5.0

@@ -66,6 +66,8 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
             self.client, self.function, key, self.argument, result, self.began, end, outcome, phase=self.phase
         )
 
+    judged = to_judge_operation  # its name before 0.5.0
+
 
 class UnavailabilityPeriod(msgspec.Struct, frozen=True, kw_only=True):
     """A time in which clients tried to write, or to read, and none succeeded."""
