@@ -9,10 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from shoal.scenario.files.load import load, parse
+from shoal.scenario.files.load import load
 from tests.support.session import need_command
 from tests.tools.real_bugs.measure import Run, search
-from tests.tools.real_bugs.old_recipe import with_old_recipe
 from tests.tools.real_bugs.table import BUGS, SCENARIOS
 
 LOST = "finding traffic: 1 of 9 confirmed writes was lost"
@@ -40,7 +39,6 @@ def test_a_scenario_has_only_the_common_recipe(name: str) -> None:
         containers=recipe.containers, without=recipe.without, command=recipe.command, disk=recipe.disk
     )
     assert not scenario.timeline
-    assert not any(chaos.uses_common_recipe for chaos in parse(with_old_recipe(file)).chaos)
 
 
 @pytest.mark.parametrize(("budget_s", "found"), [(30, [3]), (29, [])])

@@ -17,7 +17,7 @@ from rich.console import Console
 from rich.table import Table
 
 from tests.tools.bench import page, rounds, versions
-from tests.tools.bench.figures import COLUMNS, MISSED, NOT_MEASURED, UNCLEAR, Benchmark, Measured
+from tests.tools.bench.figures import COLUMNS, MISSED, NOT_MEASURED, ROUNDS_MAX, UNCLEAR, Benchmark, Measured
 from tests.tools.bench.sections import SECTIONS
 
 RESULTS = versions.CHECKOUT.root / "bench-results/latest.json"
@@ -28,7 +28,7 @@ ALIASES = {
     "datapath": ("frames",),
     "direct": ("overhead", "tcp"),
     "disks": ("fsync-always", "fsync-no"),
-    "judge": ("judge-etcd", "judge-kv"),
+    "judge": ("judge-etcd", "judge-kv", "judge-every-key"),
     "paths": ("tcp", "ports", "ipv6", "overhead"),
     "ping": ("overhead",),
     "run": ("containers",),
@@ -55,10 +55,10 @@ def release_error() -> str:
 
 
 def measure(benchmark: Benchmark, count: int | None) -> Measured:
-    """Run a benchmark with ``count`` rounds, or with its own number."""
+    """Run a benchmark with ``count`` rounds, or with as many as its rows need."""
     if benchmark.needs_release and release_error():
         return Measured(errors={"": release_error()})
-    return rounds.measure(benchmark, count or benchmark.rounds)
+    return rounds.measure(benchmark, count)
 
 
 def show(console: Console, benchmark: Benchmark, measured: Measured) -> None:
@@ -76,14 +76,14 @@ def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.tools.bench", description="Run the benchmarks.")
     parser.add_argument("only", nargs="*", metavar="NAME", help=f"of {', '.join(BENCHMARKS)}")
     parser.add_argument("--docs", action="store_true", help="run all, and write docs/reference/benchmarks.md")
-    parser.add_argument("--rounds", type=int, help="the number of rounds, instead of each benchmark's own")
+    parser.add_argument("--rounds", type=int, help="exactly this many rounds, however long they take")
     parser.add_argument("--brief", action="store_const", const=1, dest="rounds", help="one round")
     chosen = parser.parse_args()
     chosen.only = list(dict.fromkeys(new for name in chosen.only for new in ALIASES.get(name, (name,))))
     if unknown := [name for name in chosen.only if name not in BENCHMARKS]:
         parser.error(f"there is no benchmark {unknown[0]}: choose from {', '.join(BENCHMARKS)}")
-    if chosen.rounds is not None and chosen.rounds < 1:
-        parser.error("--rounds must be 1 or more")
+    if chosen.rounds is not None and not 1 <= chosen.rounds <= ROUNDS_MAX:
+        parser.error(f"--rounds must be from 1 to {ROUNDS_MAX}")
     if chosen.docs and chosen.only:
         parser.error("docs/reference/benchmarks.md is one whole run: with --docs, leave out the names")
     return chosen
@@ -106,7 +106,7 @@ def main() -> int:
     verdicts = [row.verdict(results[name]) for name in results for row in BENCHMARKS[name].rows]
     console.print(f"{took_s:4.0f} s: {page.summary(verdicts)}")
     if chosen.docs:
-        options = f' ARGS="--rounds {chosen.rounds}"' if chosen.rounds else ""
+        options = f" with `--rounds {chosen.rounds}`" if chosen.rounds else ""
         facts |= {"minutes": f"{took_s / 60:.0f}", "options": options}
         DOCUMENT.write_text(page.page(SECTIONS, results, facts))
     return int(MISSED in verdicts or NOT_MEASURED in verdicts)

@@ -6,9 +6,7 @@ import shutil
 import tempfile
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
-from functools import partial
 from importlib import metadata
-from itertools import count
 from pathlib import Path
 
 from shoal.guest.choice import load_scenario_and_choose_engine
@@ -17,12 +15,12 @@ from shoal.guest.machine import GuestMachine
 from shoal.guest.messages import Play
 from shoal.scenario.worlds.testbed import Unsupported
 from tests.tools.bench import cpu
-from tests.tools.bench.bench_try import EARLIER
+from tests.tools.bench.bench_crash_points import CRASH_POINTS
 from tests.tools.bench.figures import COST_MAX, RATE_MIN, Benchmark, Row, Section, Ways
-from tests.tools.bench.versions import CHECKOUT, HERE, RELEASE, prepare
+from tests.tools.bench.versions import CHECKOUT, HERE, both_in_guest
 
-FIRST_SEED, BRANCHES, EMPTY_BRANCHES = 16, 4, 5
-SEEDS_OF_ROOT = 20
+EMPTY_BRANCHES = 5
+FIRST_SEED = 16
 """The seeds 16 to 35 share a root, and a search of 100 seeds has five roots."""
 
 
@@ -43,29 +41,9 @@ def project() -> Iterator[Path]:
 
 @contextmanager
 def schedules() -> Iterator[Ways]:
-    """Seeds as branches, against the seeds of the last version without snapshots."""
-    prepare(RELEASE)
-    RELEASE.build_guest_kernel()
+    """The same seeds as branches of a snapshot, in both versions."""
     with project() as file:
-        scenario, _ = load_scenario_and_choose_engine(file)
-        seeds, old_seeds = count(FIRST_SEED), count(FIRST_SEED)
-
-        def branch(experiment: Experiment) -> None:
-            result = experiment.play_from_snapshot(scenario, next(seeds))
-            assert result.guest is not None, result.undecided
-
-        def branches() -> dict[str, float]:
-            with closing(Experiment(scenario)) as experiment:
-                first_s = cpu.spent_s(partial(branch, experiment))
-                later_s = sum(cpu.spent_s(partial(branch, experiment)) for _ in range(BRANCHES)) / BRANCHES
-            root_s = first_s + (SEEDS_OF_ROOT - 1) * later_s
-            return {"branch": 60 / later_s, "search": 60 * SEEDS_OF_ROOT / root_s}
-
-        def before() -> float:
-            words = HERE / "script_guest_seed.py", file, str(next(old_seeds))
-            return 60 / float(RELEASE.run("python", *words))
-
-        yield {"checkout": branches, "before": before}
+        yield both_in_guest("script_branches.py", file, str(FIRST_SEED))
 
 
 def empty_branch(machine: GuestMachine) -> None:
@@ -101,24 +79,23 @@ def empty_branches() -> Iterator[Ways]:
 
 @contextmanager
 def own_costs() -> Iterator[Ways]:
-    """What Shoal's own cluster costs in the guest, against 0.5.0."""
-    prepare(EARLIER)
-    versions = {"checkout": CHECKOUT, "earlier": EARLIER}
-    for version in versions.values():
-        version.build_guest_kernel()
-    yield {name: partial(version.script, "script_guest_costs.py") for name, version in versions.items()}
+    """What Shoal's own cluster costs in the guest."""
+    yield both_in_guest("script_guest_costs.py")
 
 
 SECTION = Section(
     "Searches in the guest kernel",
     """
-In each run, three etcd members serve long-lived clients for 9 s, under a random schedule of partitions.
-This version of Shoal starts each run from a [snapshot](guest-kernel.md#snapshots); such a run is called a
-branch. The baseline is the earlier release, which boots the guest kernel for every run. An empty branch
-restores the
-snapshot, reads a scenario and ends; its baseline is a run of this version that boots the kernel. The first
-time you run these benchmarks, they build the guest kernels of both versions. The rows against 0.5.0 have
-containers that only sleep, and give what a branch costs more with 120 further seconds, or with ten kills.
+In the first three rows, three etcd members serve long-lived clients for 9 s, under a random schedule of
+partitions. A branch is a run that starts from a [snapshot](experiments/guest-kernel.md#snapshots). An empty
+branch only reads a scenario and ends, and is compared with a run from boot. All other rows compare with the
+release.
+
+The next three rows have containers that only sleep. They come from the CPU time that 120 further seconds, or
+ten kills, add to a branch.
+
+In the last row, the common recipe searches LevelDB for one CPU minute, including the boots. Two crash points
+are distinct if they differ in the kind of call, in the file pattern, or in being before or after the call.
 """,
     (
         Benchmark(
@@ -129,30 +106,33 @@ containers that only sleep, and give what a branch costs more with 120 further s
                     "schedules in a CPU minute, as branches",
                     "runs",
                     "checkout.branch",
-                    "before",
+                    "release.branch",
                     least=RATE_MIN,
                 ),
                 Row(
                     "the same, with a boot and a snapshot for 20 seeds",
                     "runs",
                     "checkout.search",
-                    "before",
+                    "release.search",
                     least=RATE_MIN,
                 ),
             ),
+            budget_s=600,
         ),
         Benchmark("empty-branch", empty_branches, (Row("an empty branch", "s", "empty", "boot", most=0.02),)),
         Benchmark(
             "guest-idle",
             own_costs,
             tuple(
-                Row(f"{what}, against 0.5.0", "ms", f"checkout.{key}", f"earlier.{key}", most=most)
+                Row(what, "ms", f"checkout.{key}", f"release.{key}", most=most)
                 for what, key, most in (
                     ("an idle virtual second of one host", "idle", 0.2),
                     ("the same for three hosts during a partition", "partition", 0.2),
                     ("a container's power failure and start", "power", COST_MAX),
                 )
             ),
+            budget_s=600,
         ),
+        CRASH_POINTS,
     ),
 )

@@ -63,8 +63,8 @@ def _benchmark(mode: str) -> Benchmark:
 SECTION = Section(
     "Data folders",
     """
-Each row compares how fast Redis serves SET requests with its files in a [data folder](disks.md) and with
-its files on a plain volume.
+Each row compares how fast Redis serves SET requests with its files in a [data folder](experiments/disks.md)
+and with its files on a plain volume.
 """,
     tuple(map(_benchmark, MODES)),
 )

@@ -1,4 +1,4 @@
-"""`shoal grade` against the release. Both grade the release's labs, because today's have more runs."""
+"""`shoal grade` against the release. Both grade the release's labs, so that their work is the same."""
 
 from __future__ import annotations
 
@@ -38,8 +38,8 @@ SECTION = Section(
     "Courses",
     """
 The row compares the CPU time of `shoal grade` in this version and in the earlier release. Both grade the
-lab as it was in that release; the current labs run each submission more often. Submissions are graded
-independently, so grading takes longer with more students or more seeds, and less time with more cores.
+lab as it was in that release. Submissions are graded independently, so grading takes longer with more
+students or more seeds, and less time with more cores.
 """,
     (
         Benchmark(

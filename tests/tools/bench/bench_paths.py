@@ -156,10 +156,9 @@ REQUESTS = Section(
     """
 `shoal up` starts two hosts, and `docker exec` runs redis-benchmark (SET, 50 clients) and ping between real
 containers on them. Unless a row names another baseline (a peer), the baseline is Shoal's [fast
-path](what-is-real.md#the-two-paths-of-a-packet) between two containers without a fault. For the peers, the
-same programs run without Shoal, in network namespaces that are joined by a veth pair, by the kernel's
-VXLAN, or by vde_plug, a switch in
-C that sends each frame as a datagram.
+path](cluster/what-is-real.md#the-two-paths-of-a-packet) between two containers without a fault. For the
+peers, the same programs run without Shoal, in network namespaces that are joined by a veth pair, by the
+kernel's VXLAN, or by vde_plug, a switch in C that sends each frame as a datagram.
 """,
     (
         Benchmark(

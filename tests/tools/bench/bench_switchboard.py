@@ -70,7 +70,6 @@ port through VXLAN.
                     least=RATE_MIN,
                 ),
             ),
-            rounds=5,
         ),
     ),
 )

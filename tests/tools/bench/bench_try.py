@@ -19,10 +19,8 @@ from tests.support.addresses import free_port
 from tests.tools.bench import own_cpu
 from tests.tools.bench.figures import Benchmark, Row, Section, Ways
 from tests.tools.bench.networks import require
-from tests.tools.bench.versions import CACHE, CHECKOUT, HERE, Version, prepare
+from tests.tools.bench.versions import CHECKOUT, HERE, Version, both
 
-EARLIER = Version(CACHE / "b9ef8d5d")
-"""Version 0.5.0. The release that other rows compare with has no `shoal try`."""
 SHOP = CHECKOUT.root / "examples/buggy-shop"
 BUGS = "TIMEOUT", "RESOLVE", "RETRY", "RECONNECT"
 TIMEOUT_S = 3600
@@ -93,13 +91,7 @@ def measure(project: Project, version: Version) -> dict[str, float]:
 @contextmanager
 def of_shop(project: Project) -> Iterator[Ways]:
     require("redis-server", *(["perf"] if project.records_cpu else []))
-    prepare(EARLIER)
-    CHECKOUT.compile()
-    yield {
-        "checkout": partial(measure, project, CHECKOUT),
-        "earlier": partial(measure, project, EARLIER),
-        "minute": lambda: 60.0,
-    }
+    yield both(partial(measure, project)) | {"minute": lambda: 60.0}
 
 
 @contextmanager
@@ -110,29 +102,30 @@ def of_ten_services() -> Iterator[Ways]:
 
 
 def _benchmark(name: str, ways: Callable[[], AbstractContextManager[Ways]], *rows: Row) -> Benchmark:
-    return Benchmark(name, ways, rows, rounds=1, timeout_s=TIMEOUT_S)
+    return Benchmark(name, ways, rows, budget_s=0, timeout_s=TIMEOUT_S)
 
 
 SECTION = Section(
     "Trying a project",
     """
-[`shoal try`](try.md) runs on `examples/buggy-shop`, with its four bugs and after their repair. It also runs
-on a correct project of ten services and 17 links, whose tests take 2 s. The baseline is version 0.5.0 or a
-fixed time. A run takes minutes, so there is only one round. Shoal's own CPU time is that of the command, the
-hosts, etcd, crun and Compose, as recorded by `perf`. It leaves out the tests and the containers' programs.
+[`shoal try`](experiments/try.md) runs on `examples/buggy-shop`, with its four bugs and after their repair.
+It also runs on a correct project of ten services and 17 links, whose tests take 2 s. The baseline is the
+release or a fixed time. A run takes minutes, so there is only one round. Shoal's own CPU time is that of the
+command, the hosts, etcd, crun and Compose, as recorded by `perf`. It leaves out the tests and
+the containers' programs.
 """,
     (
         _benchmark(
             "try-buggy",
             partial(of_shop, BUGGY),
             Row("buggy shop: the first error, against a minute", "s", "checkout.first", "minute", most=1),
-            Row("buggy shop: the whole command", "s", "checkout.whole", "earlier.whole", most=0.5),
+            Row("buggy shop: the whole command", "s", "checkout.whole", "release.whole", most=0.5),
         ),
         _benchmark(
             "try-repaired",
             partial(of_shop, REPAIRED),
-            Row("repaired shop: the whole command", "s", "checkout.whole", "earlier.whole", most=1),
-            Row("repaired shop: Shoal's own CPU time", "s", "checkout.own", "earlier.own", most=0.5),
+            Row("repaired shop: the whole command", "s", "checkout.whole", "release.whole", most=1),
+            Row("repaired shop: Shoal's own CPU time", "s", "checkout.own", "release.own", most=0.5),
         ),
         _benchmark(
             "try-ten",

@@ -112,8 +112,8 @@ def of_postgresql() -> Iterator[Ways]:
 SECTION = Section(
     "Workloads of commands",
     """
-Eight clients of a [workload](workloads.md) send operations as fast as they can, in the container of their
-server.
+Eight clients of a [workload](experiments/workloads.md) send operations as fast as they can, in the
+container of their server.
 """,
     (
         Benchmark(

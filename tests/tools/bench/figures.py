@@ -1,4 +1,4 @@
-"""What a benchmark is, and how its rounds become a ratio, a spread and a verdict."""
+"""What a benchmark is, and how its rounds become a ratio, a confidence interval and a verdict."""
 
 from __future__ import annotations
 
@@ -11,14 +11,28 @@ from dataclasses import dataclass, field
 Figures = float | dict[str, float]
 """What one way measures in one round. The key "cpu" of the way "release" is the figure "release.cpu"."""
 Ways = dict[str, Callable[[], Figures]]
-ROUNDS_MIN = 3
-"""Fewer rounds show too little of the spread to meet a target."""
+ROUNDS_MIN, ROUNDS_MAX = 6, 40
+TAIL = 2**-ROUNDS_MIN
+"""The greatest chance that the true median lies beyond one given end of its confidence interval."""
 COST_MAX = 1.1
 """The guard against regression: a time or a size may be at most this many times that of the release."""
 RATE_MIN = 1 / COST_MAX
 """The same guard for a rate."""
 OK, MISSED, UNCLEAR, NOT_MEASURED = "ok", "MISSED", "unclear", "not measured"
-COLUMNS = ("", "ratio", "spread", "target", "verdict", "value", "compared with")
+COLUMNS = ("", "ratio", "interval", "rounds", "target", "verdict", "value", "compared with")
+
+
+def median_interval(values: list[float]) -> tuple[float, float]:
+    """Return a confidence interval of the median; for fewer than ROUNDS_MIN values, just their range.
+
+    Each value lies below the true median with a chance of one half, whatever the distribution. So the
+    binomial distribution says how many values can be left out at each end.
+    """
+    count, left_out = len(values), 0
+    while sum(math.comb(count, below) for below in range(left_out + 2)) <= TAIL * 2**count:
+        left_out += 1
+    ordered = sorted(values)
+    return ordered[left_out], ordered[-1 - left_out]
 
 
 @dataclass
@@ -64,28 +78,29 @@ class Row:
         return [value / baseline for value, baseline in pairs]
 
     def verdict(self, measured: Measured) -> str:
-        """Return ok if all rounds meet the target, MISSED if none does, and "" without a target."""
+        """Return ok if all of the interval meets the target, MISSED if none of it does; "" without one."""
         if self.error(measured):
             return NOT_MEASURED
         if not self.target:
             return ""
-        met = [self.least <= ratio <= self.most for ratio in self.ratios(measured)]
-        if not any(met):
+        ratios = self.ratios(measured)
+        low, high = median_interval(ratios)
+        if high < self.least or low > self.most:
             return MISSED
-        return OK if all(met) and len(met) >= ROUNDS_MIN else UNCLEAR
+        return OK if self.least <= low and high <= self.most and len(ratios) >= ROUNDS_MIN else UNCLEAR
 
     def cells(self, measured: Measured) -> tuple[str, ...]:
         """Return the texts of COLUMNS."""
         if self.error(measured):
-            return self.what, "", "", self.target, NOT_MEASURED, "", ""
+            return self.what, "", "", "", self.target, NOT_MEASURED, "", ""
         ratios = self.ratios(measured)
-        spread = f"{number(min(ratios))} to {number(max(ratios))}" if len(ratios) > 1 else "one round"
+        interval = " to ".join(map(number, median_interval(ratios))) if len(ratios) > 1 else ""
         medians = (statistics.median(measured.figures[name]) for name in (self.value, self.baseline))
         ratio, values = (
             number(statistics.median(ratios)),
             (f"{number(median)} {self.unit}" for median in medians),
         )
-        return self.what, ratio, spread, self.target, self.verdict(measured), *values
+        return self.what, ratio, interval, str(len(ratios)), self.target, self.verdict(measured), *values
 
 
 @dataclass(frozen=True)
@@ -95,12 +110,18 @@ class Benchmark:
     name: str
     ways: Callable[[], AbstractContextManager[Ways]]
     rows: tuple[Row, ...]
-    rounds: int = ROUNDS_MIN
+    budget_s: int = 300
+    """No round begins later than this after the first, even if a row is still unclear."""
     timeout_s: int = 900
+    """The time that the set-up and one round may take."""
 
     @property
     def needs_release(self) -> bool:
         return any(row.baseline.startswith("release") for row in self.rows)
+
+    def is_decided(self, measured: Measured) -> bool:
+        """Return whether no row is unclear."""
+        return all(row.verdict(measured) != UNCLEAR for row in self.rows)
 
 
 @dataclass(frozen=True)

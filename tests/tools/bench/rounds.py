@@ -13,10 +13,8 @@ from pathlib import Path
 
 import msgspec
 
-from tests.tools.bench.figures import Benchmark, Measured, Ways
+from tests.tools.bench.figures import ROUNDS_MAX, ROUNDS_MIN, Benchmark, Measured, Ways
 
-LAST_ROUND_S = 200
-"""No round begins later than this after the first."""
 CLEAN_UP_S = 60
 
 
@@ -26,10 +24,13 @@ def reason(error: BaseException) -> str:
     return str(error).strip().partition("\n")[0] or type(error).__name__
 
 
-def in_turns(ways: Ways, rounds: int) -> Measured:
-    """Measure each way once a round. The order alternates, so that a drift of the machine hits all alike."""
+def in_turns(benchmark: Benchmark, ways: Ways, rounds: int | None) -> Measured:
+    """Measure each way once a round. The order alternates, so that a drift of the machine hits all alike.
+
+    Without a number of ``rounds``, go on until all rows are decided or the budget is spent.
+    """
     measured, order, begun = Measured(), list(ways), time.monotonic()
-    for _ in range(rounds):
+    for done in range(1, (rounds or ROUNDS_MAX) + 1):
         for way in [way for way in order if way not in measured.errors]:
             try:
                 found = ways[way]()
@@ -40,40 +41,38 @@ def in_turns(ways: Ways, rounds: int) -> Measured:
             for name, figure in named.items():
                 measured.figures.setdefault(name, []).append(figure)
         order.reverse()
-        if time.monotonic() - begun > LAST_ROUND_S:
+        is_decided = done >= ROUNDS_MIN and benchmark.is_decided(measured)
+        if rounds is None and (is_decided or time.monotonic() - begun > benchmark.budget_s):
             break
     return measured
 
 
-def _child(benchmark: Benchmark, rounds: int, folder: Path) -> None:
+def _child(benchmark: Benchmark, rounds: int | None, folder: Path) -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that it stops its clusters
     os.environ["SHOAL_HOME"] = str(folder / "home")
     try:
         with benchmark.ways() as ways:
-            measured = in_turns(ways, rounds)
+            measured = in_turns(benchmark, ways, rounds)
     except Exception as error:  # noqa: BLE001 - the rows report it
         measured = Measured(errors={"": reason(error)})
     (folder / "result").write_bytes(msgspec.json.encode(measured))
 
 
-def measure(benchmark: Benchmark, rounds: int) -> Measured:
+def measure(benchmark: Benchmark, rounds: int | None) -> Measured:
     """Return the figures of a benchmark, or why there are none."""
+    timeout_s = benchmark.timeout_s * rounds if rounds else benchmark.timeout_s + benchmark.budget_s
     with tempfile.TemporaryDirectory(prefix="shoal-bench-", ignore_cleanup_errors=True) as folder:
         arguments = benchmark, rounds, Path(folder)
         child = multiprocessing.get_context("fork").Process(target=_child, args=arguments)
         child.start()
         try:
-            child.join(benchmark.timeout_s)
+            child.join(timeout_s)
         finally:
             code = child.exitcode
             child.terminate()
             child.join(CLEAN_UP_S)
             child.kill()
         if code != 0:
-            why = (
-                f"it takes more than {benchmark.timeout_s} s"
-                if code is None
-                else f"its process exits with {code}"
-            )
+            why = f"it takes more than {timeout_s} s" if code is None else f"its process exits with {code}"
             return Measured(errors={"": why})
         return msgspec.json.decode(Path(folder, "result").read_bytes(), type=Measured)

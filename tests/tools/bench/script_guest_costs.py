@@ -2,14 +2,12 @@
 
 import functools
 import json
-import sys
 import tempfile
 from contextlib import closing
 from pathlib import Path
 
 import cpu
 
-from shoal.cluster.testbed.compose import read_model
 from shoal.guest.experiment import Experiment
 from shoal.scenario.files.load import load
 
@@ -28,13 +26,12 @@ def costs_ms(nodes, *variants):
         "place": place,
         "data": {"db1": "/data"},
     }
-    model_of = functools.cache(lambda *files: read_model(files, sys.stderr.write))
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "compose.yaml").write_text(json.dumps({"services": dict.fromkeys(place, SERVICE)}))
         scenarios = []
         for variant in variants:
             (file := Path(folder, "idle.yaml")).write_text(json.dumps(common | variant))
-            scenarios.append(load(file, read_model=lambda files: model_of(*files)))
+            scenarios.append(load(file))
         with closing(Experiment(scenarios[0])) as experiment:
 
             def play(scenario):

@@ -16,7 +16,7 @@ from pathlib import Path
 from tests.tools.bench import cpu
 from tests.tools.bench.figures import Figures, Ways
 
-RELEASE_COMMIT = "2dfa2889"
+RELEASE_VERSION, RELEASE_COMMIT = "0.5.0", "b9ef8d5d"
 HERE = Path(__file__).resolve().parent
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "shoal-bench"
 
@@ -50,15 +50,14 @@ class Version:
         cpu.adopt_orphans()
         return cpu.spent_s(lambda: self.run("shoal", *words))
 
-    def script(self, name: str) -> Figures:
+    def script(self, name: str, *words: str | Path) -> Figures:
         """Run a script of this folder, and return the figures that it prints."""
-        return json.loads(self.run("python", HERE / name))
+        return json.loads(self.run("python", HERE / name, *words))
 
     def build_guest_kernel(self) -> None:
         """Build the guest kernel unless it is cached, so that no measurement pays for the build."""
-        function = "kernel" if self == RELEASE else "find_or_build_kernel"
-        script = f"from shoal.guest.kernel import build; build.{function}(build.Progress(), downloads=True)"
-        self.run("python", "-c", script)
+        call = "build.find_or_build_kernel(build.Progress(), downloads=True)"
+        self.run("python", "-c", f"from shoal.guest.kernel import build; {call}")
 
     def compile(self) -> None:
         """Cache the bytecode, so that no round pays for it."""
@@ -97,3 +96,10 @@ def prepare(version: Version) -> None:
 def both(measure: Callable[[Version], Figures]) -> Ways:
     """Return the same measurement as the ways "checkout" and "release"."""
     return {"checkout": partial(measure, CHECKOUT), "release": partial(measure, RELEASE)}
+
+
+def both_in_guest(script: str, *words: str | Path) -> Ways:
+    """Build the guest kernels of both versions, and return the ways that run a script on them."""
+    for version in CHECKOUT, RELEASE:
+        version.build_guest_kernel()
+    return both(lambda version: version.script(script, *words))

@@ -16,7 +16,6 @@ from tests.support.debian import NoPackages
 from tests.tools.bench import versions
 from tests.tools.real_bugs.builds import Build
 from tests.tools.real_bugs.measure import Subject, search
-from tests.tools.real_bugs.old_recipe import with_old_recipe
 from tests.tools.real_bugs.table import BUGS, SCENARIOS, Bug
 
 
@@ -27,7 +26,6 @@ class Options:
     budget_s: float
     builds: str
     seed: int
-    is_old: bool
     kept: Path
     as_json: bool
 
@@ -80,17 +78,10 @@ def searches(names: list[str], builds: str) -> dict[tuple[str, Build], dict[str,
     return planned
 
 
-def rows(
-    programs: Path, scenario: str, build: Build, bugs: dict[str, Bug], options: Options
-) -> Iterator[Row]:
+def rows(scenario: str, build: Build, bugs: dict[str, Bug], options: Options) -> Iterator[Row]:
     """Search one build, and replay what was found."""
     file, kept = SCENARIOS / scenario, options.kept.resolve() / Path(scenario).with_suffix("") / str(build)
-    if options.is_old:
-        kept /= "old"
-        kept.mkdir(parents=True, exist_ok=True)
-        (kept / file.name).write_text(with_old_recipe(file))
-        file = kept / file.name
-    subject = Subject(programs, file, build.variables())
+    subject = Subject(file, build.variables())
     click.echo(f"searching {scenario} with {build}; each seed's evidence is in {kept}", err=True)
     outcome = search(subject.runs(options.seed, kept), bugs, options.budget_s)
     for name, bug in bugs.items():
@@ -114,7 +105,6 @@ def rows(
 @click.option("--budget", "budget_s", type=SPAN, default="15m", help="CPU time for each build.")
 @click.option("--builds", type=click.Choice(("buggy", "fixed", "both")), default="both")
 @click.option("--seed", default=0, help="The first seed.")
-@click.option("--old", "is_old", is_flag=True, help="Measure the release 2dfa2889, with its nearest recipe.")
 @click.option("--keep", "kept", type=Path, default="bench-results/bugs", help="The folder for the evidence.")
 @click.option("--json", "as_json", is_flag=True, help="Print a line of JSON for each result.")
 def main(chosen: str, **given: object) -> None:
@@ -124,15 +114,11 @@ def main(chosen: str, **given: object) -> None:
         raise click.UsageError(f'there is no bug "{unknown[0]}": choose all, or from {", ".join(BUGS)}')
     if not (planned := searches(names, options.builds)):
         raise click.UsageError(f"{chosen} has no {options.builds} build")
-    programs, is_as_expected = Path(sys.executable).parent, True
-    if options.is_old:
-        versions.prepare(versions.RELEASE)
-        programs = versions.RELEASE.programs
-    version = versions.RELEASE if options.is_old else versions.CHECKOUT
-    version.build_guest_kernel()
+    versions.CHECKOUT.build_guest_kernel()
+    is_as_expected = True
     for (scenario, build), bugs in planned.items():
         try:
-            for row in rows(programs, scenario, build, bugs, options):
+            for row in rows(scenario, build, bugs, options):
                 click.echo(json.dumps(asdict(row)) if options.as_json else row)
                 is_as_expected &= row.is_as_expected
         except (NoPackages, subprocess.CalledProcessError) as error:

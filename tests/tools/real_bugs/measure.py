@@ -20,6 +20,7 @@ from tests.tools.bench import cpu
 from tests.tools.real_bugs.table import Bug
 
 PLAYER = Path(__file__).with_name("player.py")
+SHOAL = Path(sys.executable).with_name("shoal")
 
 
 class Run(NamedTuple):
@@ -46,9 +47,8 @@ class Outcome:
 
 @dataclass(frozen=True)
 class Subject:
-    """A scenario with the variables of a build, and the folder with the programs of a version of Shoal."""
+    """A scenario with the variables of a build."""
 
-    programs: Path
     scenario: Path
     variables: Mapping[str, str]
 
@@ -57,15 +57,7 @@ class Subject:
         cpu.adopt_orphans()
         kept.mkdir(parents=True, exist_ok=True)
         core, before_s = ctypes.CDLL(None).sched_getcpu(), cpu.tree_s(os.getpid())
-        command = [
-            "taskset",
-            "-c",
-            str(core),
-            self.programs / "python",
-            PLAYER,
-            self.scenario,
-            str(first_seed),
-        ]
+        command = ["taskset", "-c", str(core), sys.executable, PLAYER, self.scenario, str(first_seed)]
         with subprocess.Popen(command, stdout=subprocess.PIPE, env=os.environ | self.variables) as player:
             try:
                 for line in player.stdout:
@@ -82,7 +74,7 @@ class Subject:
     def command(self, run: Run) -> str:
         """Return the shell command that replays a run."""
         assignments = [f"{name}={shlex.quote(value)}" for name, value in self.variables.items()]
-        words = self.programs / "shoal", "sim", self.scenario, "--seed", run.seed, "--replay", run.replay_id
+        words = SHOAL, "sim", self.scenario, "--seed", run.seed, "--replay", run.replay_id
         return " ".join([*assignments, shlex.join(map(str, words))])
 
     def replays(self, run: Run) -> bool:

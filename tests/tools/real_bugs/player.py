@@ -1,7 +1,6 @@
 """Plays the seeds of a scenario as `shoal sim --budget` does, and prints a line of JSON for each.
 
-The Python of the measured version runs this file, so it uses only what all of them have. The command itself
-would not do: it gives the logs of only one failure, and one bug can hide another.
+The command itself would not do: it gives the logs of only one failure, and one bug can hide another.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ def evidence(result: Result) -> str:
     lines += [f"workload {workload.sentence}" for workload in result.workloads]
     lines += [f"fault {fault.at:.3f} {fault}" for fault in result.faults]
     for finding in result.verdict.findings:
-        if harm := getattr(finding, "harm", None):
+        if harm := finding.harm:
             lines += [
                 f"suspect {fault.what}" for fault in result.faults if harm.since <= fault.at <= harm.until
             ]
