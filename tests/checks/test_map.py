@@ -12,7 +12,7 @@ ENTRY = re.compile(r"^( *)([\w.]+/?) {2,}\S", re.MULTILINE)
 
 def drawn() -> list[str]:
     """Every path in the tree of folders."""
-    tree = MAP.split("```")[1]
+    tree = MAP.partition("## Folders")[2].split("```")[1]
     found, parent = [], ""
     for indent, name in ENTRY.findall(tree):
         parent = parent if indent else name
@@ -37,7 +37,8 @@ def test_every_package_is_on_the_map() -> None:
 
 def test_every_answer_is_where_the_map_says() -> None:
     answers = re.findall(r"^\|[^|]+\| (?:`(\w+)` in )?`([\w/.]+)` \|$", MAP, re.MULTILINE)
-    assert len(answers) >= 10
+    assert len(answers) == MAP.count("\n| ") - 1, "each row below the header names one file"
     for name, path in answers:
+        source = (ROOT / path).read_text()
         definition = rf"^ *(async def|def|class) {name}\b|^{name}(:| =)"
-        assert re.search(definition, (ROOT / path).read_text(), re.MULTILINE), f"{path} has no {name}"
+        assert not name or re.search(definition, source, re.MULTILINE), f"{path} has no {name}"

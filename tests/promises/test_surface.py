@@ -1,4 +1,4 @@
-"""What the last release promised still works. docs/contributing/release.md tells how to renew surface.yaml."""
+"""What the last release promised still works. docs/contributing/release.md tells how to renew the list."""
 
 from __future__ import annotations
 

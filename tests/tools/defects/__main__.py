@@ -17,7 +17,7 @@ from shoal.simulator.play import play
 from tests.tools.defects.defects import DEFECTS
 from tests.tools.defects.explore import NAMES, Find, alone, explore, ordinary, scenario, showing
 
-DOCUMENT = Path(__file__).parents[3] / "CONTRIBUTING.md"
+DOCUMENT = Path(__file__).parents[3] / "docs/reference/experiments/invariants.md"
 BEGIN, END = "<!-- make explore ARGS=--docs writes from here ... -->", "<!-- ... to here -->"
 PASSAGE = """
 
