@@ -20,7 +20,12 @@ checks:
     conditions:
       - why: The service <<service>> does not have <<replicas>> running tasks.
         steps:
-          - {do: expect, service: <<service>>, running: <<replicas>>, converged: true, within: 20s}
+          - {do: expect, service: <<service>>, running: <<replicas>>, converged: true, within: 60s}
+      # Before the update, which may leave a host without a task if it starts the new tasks first.
+      - why: <<service>> must have tasks on all three hosts.
+        hint: Tasks that are bound to some hosts have no place if these leave.
+        steps:
+          - {do: expect, service: <<service>>, on: [node-1, node-2, node-3]}
   - name: A container reaches the service
     points: 1
     after: [The replicas run]
@@ -63,11 +68,7 @@ checks:
     points: 1
     after: [The replicas run]
     conditions:
-      - why: <<service>> must have tasks on all three hosts.
-        hint: Tasks that are bound to some hosts have no place if these leave.
-        steps:
-          - {do: expect, service: <<service>>, on: [node-1, node-2, node-3]}
-      - why: All tasks must run again within 30 s after <<drained>> is drained.
+      - why: All tasks must run again within a minute after <<drained>> is drained.
         steps:
           - {do: update-node, node: <<drained>>, availability: drain}
-          - {at: 2s, do: expect, service: <<service>>, converged: true, within: 30s}
+          - {at: 2s, do: expect, service: <<service>>, converged: true, within: 60s}

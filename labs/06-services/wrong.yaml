@@ -8,8 +8,12 @@ dnsrr:
   says: no virtual address
 pinned to one host:
   replace: [[--replicas, --constraint node.hostname==node-1 --replicas]]
-  loses: [A host can leave]
+  loses: [The replicas run]
   says: bound to some hosts
+no other host takes tasks:
+  replace: [[docker run, "shoal wait 5s; for n in node-1 node-2 node-3; do [ $n = <<drained>> ] || docker node update --availability pause $n; done; docker run"]]
+  loses: [A host can leave]
+  says: must run again
 all at once:
   replace: [[--replicas, --update-parallelism 0 --replicas]]
   loses: [An update loses nothing]

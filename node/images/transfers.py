@@ -112,6 +112,8 @@ class ImageTransferManager:
     ) -> ImageRecord:
         built_in = built_in_substitute_for(name)
         if built_in is None:
+            if self._telemetry is not None:
+                self._telemetry.emit("image.missing", image=str(name))
             raise ImageNotFoundOffline(catalogue.describe_missing_image(str(name), str(reason)))
         if self._telemetry is not None and isinstance(reason, TemporaryRegistryFailure | RegistryUnreachable):
             self._telemetry.emit("image.replaced", image=str(name), reason=str(reason))

@@ -57,7 +57,7 @@ def print_grade(grade: Grade, *, as_json: bool) -> None:
         click.echo(textwrap.fill(note, width, subsequent_indent=INDENT))
     for mark in grade.marks:
         click.echo(
-            f"{mark.points}/{mark.points_max} {mark.name}: {styled(mark.state, fg=COLORS[mark.state])}"
+            f"{mark.shown_points}/{mark.points_max} {mark.name}: {styled(mark.state, fg=COLORS[mark.state])}"
         )
         for line in mark.student_feedback(shoal_executable()).splitlines():
             parts = (
@@ -68,3 +68,5 @@ def print_grade(grade: Grade, *, as_json: bool) -> None:
             click.echo(textwrap.indent("\n".join(parts), INDENT))
     rest = ", undecided" if grade.verdict.word == "undecided" else ""
     click.echo(styled(f"\n{grade.lab}: {grade.points} of {grade.points_max} points{rest}", bold=True))
+    if grade.needs_review:
+        click.echo(grade.review_notice)

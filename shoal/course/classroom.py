@@ -135,7 +135,16 @@ class ClassGrader:
         seeds = (derive_student_seed(name, self.file.name, self.course), *self.more_seeds)
         work = migrate_old_submission(work, self.file, seeds[0])
         remarks = (*work.remarks, *notes)
-        job = GradingJob(self.file, student, seeds, work.files, remarks, self.trusts, self.time_limit_s)
+        job = GradingJob(
+            self.file,
+            student,
+            seeds,
+            work.files,
+            remarks,
+            self.trusts,
+            self.time_limit_s,
+            confirms_failures=True,
+        )
         return job, refusal
 
     def _read_stored_grade(self, name: str) -> Grade | None:

@@ -7,7 +7,7 @@ from ipaddress import ip_network
 from typing import Any
 from urllib.parse import quote
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from shoal.cluster.simulated.recording import InitialState
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict, format_value, satisfies_condition
@@ -24,7 +24,8 @@ from shoal.scenario.worlds.testbed import Testbed
 from shoal.simulator.stub_gaps import REMEDY
 
 VALUE_CHARACTERS_MAX = 200
-LAB_REMEDY = "Use another command, or start the lab with --live to check this one."
+LAB_REMEDY = " The grader runs answer.sh with real programs if this machine allows it, as does shoal lab run."
+STACK_LABEL = "com.docker.stack.namespace"
 
 
 def initial_cluster_state(lab: Lab, seed: int) -> InitialState:
@@ -47,24 +48,29 @@ async def check_condition_on_cluster(condition: Condition, testbed: Testbed) -> 
     undecided if the condition fails after a command was used that the simulator does not support. A condition
     that holds despite such a command passes.
     """
-    verdict = await _evaluate_condition(condition, testbed)
+    verdict = await _evaluate_condition(await _with_stack_service_names(condition, testbed), testbed)
     crashes = testbed.collect_new_node_crashes()
     bugs = (finding.sentence for finding in (*verdict.findings, *crashes.findings) if finding.kind == "crash")
     gaps = tuple(testbed.limitation_messages()) if testbed.world == "simulated" else ()
     if reasons := tuple(reason for reason in (*bugs, *crashes.undecided) if reason not in gaps):
         return ConditionOutcome(Verdict(undecided=reasons))
-    return (
-        _outcome_given_unsupported_features(gaps, condition, verdict) if gaps else ConditionOutcome(verdict)
-    )
+    return outcome_given_gaps(gaps, condition, verdict, LAB_REMEDY)
 
 
-def _outcome_given_unsupported_features(
-    gaps: tuple[str, ...], condition: Condition, verdict: Verdict
+def describe_missing_image(image: str) -> str:
+    """Describe the gap that an answer has asked for an image that only a registry can have."""
+    return f"the grader has no internet, and the image {image[:VALUE_CHARACTERS_MAX]} is not built in"
+
+
+def outcome_given_gaps(
+    gaps: tuple[str, ...], condition: Condition, verdict: Verdict, remedy: str = ""
 ) -> ConditionOutcome:
-    """Decide a lab condition's outcome when the run used features that the simulator does not support.
+    """Decide a lab condition's outcome, given the features that the answer has used and the grader lacks.
 
-    ``gaps`` describes those features. A pass still counts, but a failure is reported as undecided.
+    If there are such ``gaps``, a pass still counts, but a failure is reported as undecided.
     """
+    if not gaps:
+        return ConditionOutcome(verdict)
     # A Run has already discounted its own findings.
     discounted = {entry.reason: entry.finding.sentence for entry in verdict.discounted if entry.cause in gaps}
     seen = [finding.sentence for finding in verdict.findings]
@@ -72,8 +78,28 @@ def _outcome_given_unsupported_features(
     if not seen:
         return ConditionOutcome(Verdict())
     lacks = "; ".join(gap.removesuffix(f": {REMEDY}") for gap in gaps)
-    reason = f"{lacks}. {LAB_REMEDY}\nSo this does not count: {condition.why} ({seen[0]})"
+    reason = f"{lacks}.{remedy}\nSo this does not count: {condition.why} ({seen[0]})"
     return ConditionOutcome(Verdict(undecided=(reason,)), hint=condition.hint)
+
+
+async def _with_stack_service_names(condition: Condition, testbed: Testbed) -> Condition:
+    """Let a condition on the service `web` mean `STACK_web`, because a stack cannot choose the plain name."""
+    parts = (condition.inspect, *condition.steps)
+    if not any(part and asdict(part).get("service") for part in parts):
+        return condition
+    listed = await testbed.request(testbed.node_names()[0], "GET", "/services")
+    specs = [service["Spec"] for service in json.loads(listed.text)] if listed.code == 200 else []
+    names = {
+        spec["Name"].removeprefix(f"{stack}_"): spec["Name"]
+        for spec in specs
+        if (stack := (spec.get("Labels") or {}).get(STACK_LABEL))
+    } | {spec["Name"]: spec["Name"] for spec in specs}
+
+    def renamed(part: Any) -> Any:
+        name = part and asdict(part).get("service")
+        return replace(part, service=names[name]) if isinstance(name, str) and name in names else part
+
+    return replace(condition, inspect=renamed(condition.inspect), steps=tuple(map(renamed, condition.steps)))
 
 
 async def _evaluate_condition(condition: Condition, testbed: Testbed) -> Verdict:

@@ -20,6 +20,7 @@ OUTCOMES: dict[str, Outcome] = {"passed": "", "failed": "failure", "not checked"
 def grade_as_dict(grade: Grade) -> dict[str, Any]:
     """Return a grade as a JSON-compatible dict, with its point totals and verdict."""
     sums = {"points": grade.points, "points_max": grade.points_max}
+    sums |= {"points_undecided": grade.points_undecided, "needs_review": grade.needs_review}
     return {**sums, **grade.verdict.as_json(), **msgspec.to_builtins(grade)}
 
 
@@ -31,26 +32,42 @@ def as_json(grade: Grade) -> str:
 def as_gradescope_json(grade: Grade) -> str:
     """Return a grade as Gradescope's results.json (gradescope/autograder_samples, docs/specs.md).
 
-    All feedback is marked as plain text, never as HTML.
+    All feedback is marked as plain text, never as HTML. An undecided check has neither a score nor a status.
+    Gradescope demands a total, which has the decided points.
     """
     tests = [
         {
             "number": str(number),
             "name": mark.name,
-            "score": mark.points,
             "max_score": mark.points_max,
-            "status": "passed" if mark.state == "passed" else "failed",
+            **(
+                {"tags": ["needs review"]}
+                if mark.undecided
+                else {"score": mark.points, "status": "passed" if mark.state == "passed" else "failed"}
+            ),
             "output": mark.student_feedback(),
             "output_format": "text",
             "visibility": "visible",
         }
         for number, mark in enumerate(grade.marks, 1)
     ]
-    whole = {"score": grade.points, "output": "\n".join(grade.notes), "output_format": "text", "tests": tests}
-    return (
-        json.dumps({**whole, "extra_data": {"seed": grade.seed, "verdict": grade.verdict.word}}, indent=2)
-        + "\n"
-    )
+    whole = {
+        "score": grade.points,
+        "output": _notice_and_notes(grade),
+        "output_format": "text",
+        "tests": tests,
+    }
+    extra = {
+        "seed": grade.seed,
+        "verdict": grade.verdict.word,
+        "needs_review": grade.needs_review,
+        "real_programs": grade.real_programs,
+    }
+    return json.dumps({**whole, "extra_data": extra}, indent=2) + "\n"
+
+
+def _notice_and_notes(grade: Grade) -> str:
+    return "\n".join(filter(None, (grade.review_notice, *grade.notes)))
 
 
 def as_junit_xml(grade: Grade) -> str:
@@ -65,11 +82,12 @@ def as_junit_xml(grade: Grade) -> str:
         )
         for mark in grade.marks
     ]
-    return as_xml(build_test_suite(f"{grade.lab}: {grade.student}", grade.lab, cases, None))
+    name = f"{grade.lab}: {grade.student}"
+    return as_xml(build_test_suite(name, grade.lab, cases, None, _notice_and_notes(grade)))
 
 
 def as_csv(grades: Mapping[str, Grade], ids: Mapping[str, str]) -> str:
-    """Return the grades as CSV, with a row for each student.
+    """Return the grades as CSV, with a row for each student. Undecided points leave their cells empty.
 
     ``ids`` has each student's ID on the learning platform. Both mappings are keyed by the name of the
     student's output folder, and must not be empty. Add new columns only at the end, because spreadsheets
@@ -78,12 +96,28 @@ def as_csv(grades: Mapping[str, Grade], ids: Mapping[str, str]) -> str:
     text = io.StringIO()
     writer = csv.writer(text)
     checks = [mark.name for mark in next(iter(grades.values())).marks]
-    writer.writerow(["student", "folder", "points", "of", *checks, "platform_id", "undecided"])
+    writer.writerow(
+        ["student", "folder", "points", "of", *checks, "platform_id", "undecided", "real_programs", "remarks"]
+    )
     for folder, grade in grades.items():
         name, identity = _escape_formula(grade.student), _escape_formula(ids[folder])
-        points = [mark.points for mark in grade.marks]
+        points = ["" if mark.undecided else mark.points for mark in grade.marks]
+        total = "" if grade.needs_review else grade.points
+        remarks = _escape_formula(" ".join((grade.review_notice, *grade.remarks)).strip())
         undecided = _escape_formula("; ".join(mark.name for mark in grade.marks if mark.undecided))
-        writer.writerow([name, folder, grade.points, grade.points_max, *points, identity, undecided])
+        writer.writerow(
+            [
+                name,
+                folder,
+                total,
+                grade.points_max,
+                *points,
+                identity,
+                undecided,
+                "yes" if grade.real_programs else "",
+                remarks,
+            ]
+        )
     return text.getvalue()
 
 

@@ -48,8 +48,7 @@ class LabCheckResult(msgspec.Struct, frozen=True):
     condition: int = 0
     """The number of the condition that ``why`` comes from, counted from 1; 0 for other feedback."""
     undecided: bool = False
-    """Whether the check is "not checked" for lack of evidence, and not because a prerequisite did not pass.
-    """
+    """Whether the check is "not checked" for lack of evidence, and not because a prerequisite has failed."""
     hint: str = ""
     """A likely cause of the failure. Unlike ``why`` and ``seen``, it is a guess."""
 
@@ -57,6 +56,11 @@ class LabCheckResult(msgspec.Struct, frozen=True):
     def points(self) -> int:
         """The points awarded: all if the check passed, else 0."""
         return self.points_max if self.state == "passed" else 0
+
+    @property
+    def shown_points(self) -> str:
+        """The points for a reader; "?" if the check is undecided."""
+        return "?" if self.undecided else str(self.points)
 
     def student_feedback(self, program: str = "shoal") -> str:
         """Return the student's feedback: the rule, what was observed, a hint, and the replay command."""
@@ -86,6 +90,27 @@ class Grade(msgspec.Struct, frozen=True, kw_only=True):
     """The hash of the grading job, used as the cache key; "" if it must be graded again."""
     remarks: tuple[str, ...] = ()
     """The subset of ``notes`` that the teacher should review."""
+    real_programs: bool = False
+    """Whether answer.sh was graded again with real programs. A note says why, and which run counts."""
+
+    @property
+    def needs_review(self) -> bool:
+        """Whether a check is undecided, so that ``points`` is only a lower bound."""
+        return any(mark.undecided for mark in self.marks)
+
+    @property
+    def points_undecided(self) -> int:
+        """The points that are neither awarded nor lost."""
+        return sum(mark.points_max for mark in self.marks if mark.undecided)
+
+    @property
+    def review_notice(self) -> str:
+        """The sentence that marks a grade as incomplete; "" if all checks are decided."""
+        if not self.needs_review:
+            return ""
+        return (
+            f"Needs review: {self.points_undecided} of {self.points_max} points are undecided, and not lost."
+        )
 
     @property
     def points(self) -> int:
@@ -138,9 +163,10 @@ def run_lab_checks(
     """For each check that did not pass, the mark of the check that is the root cause."""
     for number, check in enumerate(lab.checks, 1):
         progress(f"check {number} of {len(lab.checks)}")
-        if cause := next((causes[name] for name in check.needs if name in causes), None):
+        unmet = [causes[name] for name in check.needs if name in causes]
+        if cause := min(unmet, key=lambda mark: mark.undecided, default=None):  # a failure comes first
             why = f'Not checked, because "{cause.name}" {"is undecided" if cause.undecided else "fails"}.'
-            mark = LabCheckResult(check.name, check.points, "not checked", why)
+            mark = LabCheckResult(check.name, check.points, "not checked", why, undecided=cause.undecided)
         else:
             mark = _grade_check(check, answers, examine)
             cause = next((causes[name] for name in check.after if name in causes), None)
@@ -148,7 +174,7 @@ def run_lab_checks(
                 why = f'{mark.why} This can follow from "{cause.name}": begin there.'
                 mark = msgspec.structs.replace(mark, why=why)
         if mark.state != "passed":
-            causes[check.name] = cause or mark
+            causes[check.name] = cause if cause and cause.undecided == mark.undecided else mark
         yield mark
 
 

@@ -10,12 +10,12 @@ from collections.abc import Callable, Mapping
 from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
+from threading import Event
 
 import msgspec
 
 from shoal.cluster.simulated.driver import SimulationDriver
 from shoal.course import cluster_checks
-from shoal.course.answer_script import AnswerScriptRunner
 from shoal.course.grade import (
     ConditionOutcome,
     Grade,
@@ -24,22 +24,30 @@ from shoal.course.grade import (
     results_with_all_checks_skipped,
     run_lab_checks,
 )
-from shoal.course.lab import Lab, LabError
-from shoal.course.load import LabFile
+from shoal.course.lab import Condition, Lab, LabError
+from shoal.course.load import FILE, LabFile
 from shoal.course.program_checks import StudentProgramChecker
+from shoal.course.script.guest_boot import prepare_boot
+from shoal.course.script.guest_cluster import GuestLabCluster
+from shoal.course.script.guest_messages import RunScript
+from shoal.course.script.simulated import AnswerScriptRunner
 from shoal.course.student_program import jail_limits, prepare_program_invocation
 from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, parse_key_value_lines
 from shoal.course.submissions import write_files
+from shoal.guest.machine import GuestMachine
+from shoal.guest.progress import Progress
 from shoal.maelstrom.programs.compiled.builder import BuildError
 from shoal.maelstrom.programs.compiled.languages import COMPILERS
 from shoal.maelstrom.programs.launcher import StartError
-from shoal.node.errors import Failed
+from shoal.node.errors import Failed, NodeError
 from shoal.node.model.visible import escape_control_characters
 from shoal.simulator.kernel.fork_server import get_or_start_fork_server
+from shoal.simulator.stub_gaps import REMEDY
 from shoal.versions.code_digest import code_digest
 
 TIME_LIMIT_S = 60.0
 REAL_TIME = "This program runs in real time. So another run can give another grade."
+LOST_POINTS = "the answer has lost points in the simulation"
 NOT_BUILT = "Your program cannot be built."
 
 
@@ -58,6 +66,13 @@ class GradingJob:
     """Whether to run the submission even on a machine that cannot create jails."""
     time_limit_s: float = TIME_LIMIT_S
     """The timeout of answer.sh, in real seconds."""
+    confirms_failures: bool = False
+    """Whether real programs must confirm each point that answer.sh loses. A stub can differ unnoticed."""
+
+    @property
+    def folder(self) -> str:
+        """The name of the student's folder, after which Compose names a project."""
+        return f"lab-{self.file.name}"
 
     @property
     def cache_key(self) -> str:
@@ -90,6 +105,17 @@ class GradingJob:
         return self.make_grade(lab, results_with_all_checks_skipped(lab, because))
 
 
+class Grading(msgspec.Struct, frozen=True):
+    """A grade with the output of answer.sh, and the facts that decide whether real programs must run."""
+
+    grade: Grade
+    output: bytes = b""
+    gaps: tuple[str, ...] = ()
+    """What the answer has used, and the simulation lacks."""
+    has_lost: bool = False
+    """Whether a condition on the cluster has not held, although answer.sh has commands."""
+
+
 def grade(
     job: GradingJob,
     show: Callable[[bytes], None] = lambda text: None,
@@ -100,6 +126,13 @@ def grade(
     ``show`` is called with the output of the student's answer.sh. If the submission is a program,
     ``progress`` is called with a status line before the build and before each check.
     """
+    grading = regrade_if_needed(job, grade_in_jails(job, progress))
+    show(grading.output)
+    return grading.grade
+
+
+def grade_in_jails(job: GradingJob, progress: Callable[[str], None] = lambda text: None) -> Grading:
+    """Grade a program, or grade answer.sh in a simulation. Raises LabError."""
     lab = job.file.parse_with_seed(job.seeds[0])
     try:
         missing = get_or_start_fork_server(sys.executable).missing
@@ -108,29 +141,82 @@ def grade(
                 f"this machine does not allow jails ({missing['files']}), so a submission could reach your "
                 f"{', '.join(missing)}: grade on another one, or add --trust"
             )
-        return _grade_docker_commands(job, lab, show) if lab.cluster else _grade_program(job, lab, progress)
+        return (
+            _grade_docker_commands(job, lab) if lab.cluster else Grading(_grade_program(job, lab, progress))
+        )
     except (StartError, Failed) as error:
         raise LabError(f"{job.file.name}: {error}") from None
 
 
-def _grade_docker_commands(job: GradingJob, lab: Lab, show: Callable[[bytes], None]) -> Grade:
+def _grade_docker_commands(job: GradingJob, lab: Lab) -> Grading:
     initial = cluster_checks.initial_cluster_state(lab, job.seeds[0])
     with closing(SimulationDriver(initial, (), lambda *_: None, is_script=True)) as driver:
-        notes, remark = list[str](), ""
+        output, notes, remark = b"", list[str](), ""
         if SCRIPT not in job.files:
             remark = f"The submission has no file {SCRIPT}."
             remark = "" if any(note.startswith(remark) for note in job.notes) else remark
         else:
-            notes = asyncio.run(AnswerScriptRunner(driver, job.files, show).run(job.time_limit_s))
+            output, notes = asyncio.run(
+                AnswerScriptRunner(driver, job.files, job.folder).run(job.time_limit_s)
+            )
         simulation, answers = driver.simulation, parse_key_value_lines(job.files.get(ANSWERS, b""))
-        check_marks = run_lab_checks(
-            lab,
-            answers,
-            lambda condition: simulation.run_coroutine(
+        verdicts = []
+
+        def examine(condition: Condition) -> ConditionOutcome:
+            outcome = simulation.run_coroutine(
                 cluster_checks.check_condition_on_cluster(condition, simulation.testbed)
-            ),
-        )
-        return job.make_grade(lab, tuple(check_marks), *notes, remark=remark)
+            )
+            verdicts.append(outcome.verdict)
+            return outcome
+
+        result = job.make_grade(lab, tuple(run_lab_checks(lab, answers, examine)), *notes, remark=remark)
+        gaps = tuple(gap.removesuffix(f": {REMEDY}") for gap in simulation.testbed.limitation_messages())
+    has_commands = any(line.partition(b"#")[0].strip() for line in job.files.get(SCRIPT, b"").splitlines())
+    return Grading(result, output, gaps, has_commands and not all(verdicts))
+
+
+def regrade_if_needed(job: GradingJob, first: Grading, stop: Event | None = None) -> Grading:
+    """Grade answer.sh again with real programs, if the simulation may have been unfair to it.
+
+    After a gap, the second run counts. Otherwise the better run counts, since students may work on either
+    kind of cluster. Setting ``stop`` ends the second run early.
+    """
+    if not (first.gaps or (first.has_lost and job.confirms_failures)):
+        return first
+    because = first.gaps[0] if first.gaps else LOST_POINTS
+    try:
+        second = _grade_with_real_programs(job, stop)
+    except NodeError as error:
+        note = f"Real programs should grade this again, because {because}. They cannot run here: {error}."
+        return _with_note(first, note, is_remark=True, digest="")
+    note, real = f"Graded again with real programs, because {because}.", second.grade
+    if first.gaps or first.grade.needs_review or real.points + real.points_undecided > first.grade.points:
+        digest = (
+            "" if real.needs_review else real.digest
+        )  # the teacher may install something, or raise a limit
+        return _with_note(second, note, is_remark=True, real_programs=True, digest=digest)
+    return _with_note(first, f"{note} They give no more points.", is_remark=False, real_programs=True)
+
+
+def _with_note(grading: Grading, note: str, *, is_remark: bool, **changes: object) -> Grading:
+    old, note = grading.grade, escape_control_characters(note)
+    remarks = (note, *old.remarks) if is_remark else old.remarks
+    return Grading(
+        msgspec.structs.replace(old, notes=(note, *old.notes), remarks=remarks, **changes), grading.output
+    )
+
+
+def _grade_with_real_programs(job: GradingJob, stop: Event | None) -> Grading:
+    """Grade answer.sh in the guest kernel. Raises NodeError if this machine cannot start one."""
+    lab = job.file.parse_with_seed(job.seeds[0])
+    assert lab.cluster is not None, "only labs of docker commands are graded again"
+    boot = prepare_boot({**job.files, f"/{FILE}": job.file.text.encode()}, Progress(), trusts=job.trusts)
+    with GuestMachine(boot, cancelled=stop) as machine:
+        cluster = GuestLabCluster(machine, tuple(boot.shared))
+        script = cluster.run_script(RunScript(lab.cluster, job.folder, job.files))
+        answers = parse_key_value_lines(job.files.get(ANSWERS, b""))
+        check_marks = tuple(run_lab_checks(lab, answers, cluster.check_condition))
+    return Grading(job.make_grade(lab, check_marks, *script.notes), script.output)
 
 
 def _grade_program(job: GradingJob, lab: Lab, progress: Callable[[str], None]) -> Grade:

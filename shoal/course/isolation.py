@@ -25,7 +25,7 @@ from threading import Event
 import msgspec
 
 from shoal.course.grade import Grade
-from shoal.course.grading import GradingJob, grade
+from shoal.course.grading import Grading, GradingJob, grade_in_jails, regrade_if_needed
 from shoal.course.lab import LabError
 from shoal.pools.process_pool import exclude_cwd_from_child_imports, exit_when_parent_exits
 from shoal.simulator.kernel.fork_server import end_fork_servers
@@ -47,6 +47,14 @@ def grade_in_subprocess(job: GradingJob, processor: int | None = None, stop: Eve
 
     Raises LabError if the lab cannot run here, and KeyboardInterrupt on Ctrl-C or when ``stop`` is set.
     """
+    # A guest kernel has limits of its own, and its first build must not count against a submission.
+    grading = regrade_if_needed(job, _supervise_grading_process(job, processor, stop), stop)
+    if stop is not None and stop.is_set():
+        raise KeyboardInterrupt
+    return grading.grade
+
+
+def _supervise_grading_process(job: GradingJob, processor: int | None, stop: Event | None) -> Grading:
     multiprocessing.current_process().daemon = False  # Dask's workers are daemons, which may have no children
     context = _start_fork_server()
     ours, theirs = context.Pipe(duplex=False)
@@ -72,7 +80,7 @@ def grade_in_subprocess(job: GradingJob, processor: int | None = None, stop: Eve
                     return _grade_for_aborted_job(
                         job, f"the submission takes more than {MEMORY_BYTES_MAX >> 30} GiB of memory"
                     )
-            outcome: Grade | str = msgspec.json.decode(ours.recv_bytes(), type=Grade | str)
+            outcome: Grading | str = msgspec.json.decode(ours.recv_bytes(), type=Grading | str)
         except EOFError:
             judge.join(POLL_S)
             if judge.exitcode == -signal.SIGINT or (stop is not None and stop.wait(STOP_S)):
@@ -110,13 +118,13 @@ def _resident_bytes(process: str) -> int:
     return own + sum(map(_resident_bytes, children))
 
 
-def _grade_for_aborted_job(job: GradingJob, because: str) -> Grade:
+def _grade_for_aborted_job(job: GradingJob, because: str) -> Grading:
     """Return a "not checked" grade for a submission whose grading crashed or exceeded a limit.
 
     The grading machine may be at fault. So the grade has no cache key, and the next `shoal grade` tries
     again.
     """
-    return msgspec.structs.replace(job.make_grade_with_checks_skipped(because), digest="")
+    return Grading(msgspec.structs.replace(job.make_grade_with_checks_skipped(because), digest=""))
 
 
 def _run_grading_process(job: GradingJob, result: Connection, place: str, processor: int | None) -> None:
@@ -126,9 +134,9 @@ def _run_grading_process(job: GradingJob, result: Connection, place: str, proces
     tempfile.tempdir = place
     if processor is not None:
         os.sched_setaffinity(0, {processor})
-    outcome: Grade | str
+    outcome: Grading | str
     try:
-        outcome = grade(job)
+        outcome = grade_in_jails(job)
     except LabError as error:
         outcome = str(error)
     except Exception as error:  # noqa: BLE001 - the teacher sees it, and the other submissions go on

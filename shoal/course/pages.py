@@ -25,7 +25,12 @@ def student_page(grade: Grade) -> str:
             "section",
             tag(
                 "h2",
-                tag("span", f"{mark.points} of {mark.points_max}", cls="verdict", style=_color_style(mark)),
+                tag(
+                    "span",
+                    f"{mark.shown_points} of {mark.points_max}",
+                    cls="verdict",
+                    style=_color_style(mark),
+                ),
                 " ",
                 mark.name,
             ),
@@ -39,8 +44,9 @@ def student_page(grade: Grade) -> str:
     ]
     about = tag("p", f"{grade.student}, seed {grade.seed}: {grade.verdict.word}", cls="about")
     return _render_page(
-        f"{grade.lab}: {grade.points} of {grade.points_max} points",
+        f"{grade.lab}: {'at least ' * grade.needs_review}{grade.points} of {grade.points_max} points",
         about,
+        tag("p", tag("strong", grade.review_notice)) if grade.needs_review else None,
         _list_section("Notes", grade.notes),
         checks,
     )
@@ -68,11 +74,16 @@ def class_page(grades: Mapping[str, Grade], remarks: Sequence[str]) -> str:
 
 def summarize_class(grades: Sequence[Grade]) -> str:
     """Summarize a class: how many have full points, the median, and how many are undecided."""
-    median, whole = statistics.median(grade.points for grade in grades), sum(grade.passed for grade in grades)
-    most = grades[0].points_max
-    undecided = sum(grade.verdict.word == "undecided" for grade in grades)
-    rest = f" Undecided: {undecided}." if undecided else ""
-    return f"{whole} of {len(grades)} submissions have all {most} points. The median is {median:g}.{rest}"
+    decided = [grade.points for grade in grades if not grade.needs_review]
+    whole = sum(grade.passed for grade in grades)
+    text = f"{whole} of {len(grades)} submissions have all {grades[0].points_max} points."
+    if decided:
+        text += f" The median is {statistics.median(decided):g}."
+    if undecided := len(grades) - len(decided):
+        text += f" Undecided: {undecided}. These need your review, and are not in the median."
+    if again := sum(grade.real_programs for grade in grades):
+        text += f" Graded again with real programs: {again}."
+    return text
 
 
 def commonest_mistakes(grades: Sequence[Grade]) -> list[str]:
@@ -93,14 +104,17 @@ def _student_row(link: str, grade: Grade) -> SafeHtml:
     cells = [
         tag(
             "td",
-            tag("a", "?" if mark.undecided else mark.points, href=f"{link}#check-{number}"),
+            tag("a", mark.shown_points, href=f"{link}#check-{number}"),
             title=mark.why,
             style=_color_style(mark),
         )
         for number, mark in enumerate(grade.marks, 1)
     ]
     student = tag("td", tag("a", grade.student, href=link))
-    return tag("tr", student, tag("td", grade.points), tag("td", grade.verdict.word), cells)
+    points, verdict = ("", "needs review") if grade.needs_review else (str(grade.points), grade.verdict.word)
+    if grade.real_programs:
+        verdict += " (real programs)"
+    return tag("tr", student, tag("td", points), tag("td", verdict), cells)
 
 
 def _color_style(mark: LabCheckResult) -> str:

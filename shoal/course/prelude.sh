@@ -1,13 +1,33 @@
-# Runs before a student's answer.sh, in its jail (answer_script.py). Fd 3 is a socket to the simulation.
+# Runs before a student's answer.sh (script/shell.py). Fd 3 takes the names of unknown commands. In a
+# simulation, fd 4 is a socket that advances its time. Both move, to free the low numbers for the script.
 
 export DOCKER_HOST="unix://$SHOAL_HOSTS/node-1.sock"
 
-exec 99<&3 3<&- # free the low file descriptors for the script
+exec 98>&3 3>&-
 
-sleep() {
-    echo "$1" >&99
-    read -r -u 99
+command_not_found_handle() {
+    echo "$1" >&98
+    echo "$1: command not found" >&2
+    return 127
 }
+
+if [[ ! -e ~/.docker/cli-plugins/docker-compose ]]; then
+    docker() {
+        [[ " $* " != *" compose "* ]] || echo docker-compose >&98
+        command docker "$@"
+    }
+    export -f docker
+fi
+
+if [[ $SHOAL_SIMULATED ]]; then
+    exec 99<&4 4<&- </dev/null
+    sleep() {
+        echo "$1" >&99
+        read -r -u 99
+    }
+else
+    sleep() { command sleep "${@/%ms/e-3}"; }
+fi
 
 shoal() {
     case "$1" in
@@ -21,5 +41,5 @@ shoal() {
     esac
 }
 
-export -f sleep shoal
-source ./answer.sh </dev/null
+export -f command_not_found_handle sleep shoal
+source ./answer.sh

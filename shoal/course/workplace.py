@@ -123,7 +123,13 @@ class StudentLabFolder:
             raise LabError(f"this folder cannot be graded, because {error}") from None
         work = migrate_old_submission(work, self.lab_file, self.student_seed)
         return GradingJob(
-            self.lab_file, self.student, seeds or (self.student_seed,), work.files, work.remarks, trusts=True
+            self.lab_file,
+            self.student,
+            seeds or (self.student_seed,),
+            work.files,
+            work.remarks,
+            trusts=True,
+            confirms_failures=True,
         )
 
     @contextmanager

@@ -101,15 +101,18 @@ class GuestMachine:
     Use it as a context manager, or call `start` and `close`. The guest also ends when this process does.
     """
 
-    def __init__(self, boot: BootConfig, *, takes_snapshot: bool = False) -> None:
+    def __init__(
+        self, boot: BootConfig, *, takes_snapshot: bool = False, cancelled: threading.Event | None = None
+    ) -> None:
         """Set up a guest without booting it yet.
 
         With ``takes_snapshot``, the guest saves its state after deployment, and can play many runs from that
-        state. Such a guest cannot be paused for debugging.
+        state. Such a guest cannot be paused for debugging. ``cancelled`` ends a wait for a message.
         """
         self._boot, self.takes_snapshot = boot, takes_snapshot
         self.is_running = False
-        self._cancelled = threading.Event()
+        self.message_bytes_max = MESSAGE_BYTES_MAX
+        self._cancelled = cancelled or threading.Event()
         self._left_s = self._left_for_branch_s = float(resource_limit_from_environment(SECONDS))
         self._unsent, self._received, self._console = bytearray(), bytearray(), bytearray()
         self._open = ExitStack()
@@ -223,8 +226,9 @@ class GuestMachine:
         del received[:text]
         if len(received) < (start := len(MARK) + LENGTH.size):
             return None
-        if (end := start + LENGTH.unpack_from(received, len(MARK))[0]) > MESSAGE_BYTES_MAX:
-            raise GuestExitedEarly("the guest has sent a message of more than 1 GiB: play a shorter run")
+        if (end := start + LENGTH.unpack_from(received, len(MARK))[0]) > self.message_bytes_max:
+            size = f"{self.message_bytes_max >> 20} MiB"
+            raise GuestExitedEarly(f"the guest has sent a message of more than {size}: play a shorter run")
         if len(received) < end:
             return None
         frame = bytes(received[start:end])

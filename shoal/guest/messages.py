@@ -84,8 +84,16 @@ class Unpack(Message, frozen=True):
     """Whether to remove the write permission of group 0, which COPY inherits from a clone with umask 002."""
 
 
+class Serve(Message, frozen=True):
+    """Hands the guest over to the function `serve` of one of Shoal's modules, which then exchanges Data."""
+
+    module: str
+    shared: tuple[str, ...]
+    """The folders of the real machine to mount read-only in the guest."""
+
+
 class Data(Message, frozen=True):
-    """A message from the guest with one chunk of a file. An empty chunk marks the end of the file."""
+    """A message with bytes, such as one chunk of a file. An empty chunk marks the end of a file."""
 
     piece: bytes
 
@@ -166,7 +174,7 @@ class Command(Message, frozen=True):
     words: tuple[str, ...]
 
 
-Request = Deploy | Play | Unpack | Command
+Request = Deploy | Play | Unpack | Command | Serve | Data
 Reply = Data | Said | Deployed | Unplayable | Played | Stopped
 
 

@@ -90,7 +90,7 @@ def _test_cases(result: Result) -> list[JUnitCase]:
 
 
 def build_test_suite(
-    name: str, classname: str, cases: Sequence[JUnitCase], took_s: float | None
+    name: str, classname: str, cases: Sequence[JUnitCase], took_s: float | None, output: str = ""
 ) -> ElementTree.Element:
     """Build a JUnit <testsuite> element from test cases, with the counts of failures, errors and skips."""
     counts = Counter(case.element for case in cases)
@@ -104,6 +104,8 @@ def build_test_suite(
             ElementTree.SubElement(written, case.element, message=message).text = text
         elif case.output:
             ElementTree.SubElement(written, "system-out").text = _publishable_text(case.output)
+    if output:
+        ElementTree.SubElement(root, "system-out").text = _publishable_text(output)
     return root
 
 

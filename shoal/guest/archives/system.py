@@ -89,7 +89,7 @@ def pack_docker_compose_archives(
     """
     try:
         archives = {
-            "Docker Compose": _pack_program_archive("docker-compose", compose_binary.compose_executable())
+            "Docker Compose": pack_program_archive("docker-compose", compose_binary.compose_executable())
         }
     except compose_binary.ComposeNotFound as error:
         raise Unavailable(str(error)) from None
@@ -98,14 +98,15 @@ def pack_docker_compose_archives(
     if has_init or "docker.sock" in str([service.get("volumes") for service in services]):
         try:
             init = programs.find_init_program(IMAGES_CACHE, downloads=downloads)
-            archives["the program for init"] = _pack_program_archive("docker-init", init)
+            archives["the program for init"] = pack_program_archive("docker-init", init)
         except Unavailable:
             if has_init:  # a service with its host's socket only might ask for it
                 raise
     return archives
 
 
-def _pack_program_archive(name: str, path: Path) -> CachedArchive:
+def pack_program_archive(name: str, path: Path) -> CachedArchive:
+    """Return the cpio archive that installs a program as /shoal/bin/NAME. Raises NodeError."""
     key = cache_key(name, file_version(path))
     return pack_staged_folder(f"program-{key}", lambda root: _copy_programs(root, {name: path}))
 

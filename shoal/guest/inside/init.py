@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 import os
 import resource
 import signal
@@ -11,7 +12,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from shoal.guest.inside.device import GuestToHostConnection
-from shoal.guest.messages import HOME, Deploy, Unpack
+from shoal.guest.messages import HOME, Deploy, Serve, Unpack
 from shoal.linux import syscalls
 
 MS_RDONLY, MS_REMOUNT, MS_MOVE = 1, 0x20, 0x2000
@@ -67,6 +68,9 @@ def main() -> None:
 
         _mount_host_folders(request.shared)
         play(device, request)
+    elif isinstance(request, Serve):
+        _mount_host_folders(request.shared)
+        importlib.import_module(request.module).serve(device)
     else:
         from shoal.guest.inside.layers import send_image_layers_to_host
 

@@ -80,8 +80,8 @@ class GuestTestbed(LiveTestbed):
     avoids_polling = True
     load = staticmethod(lambda: 0.0)  # runnable threads cost the guest no time
 
-    def __init__(self, name: str, *, observes: bool, times_output: bool) -> None:
-        super().__init__(name, observes=observes, is_new=True, times_output=times_output)
+    def __init__(self, name: str, *, observes: bool, times_output: bool, follows: bool = True) -> None:
+        super().__init__(name, observes=observes, follows=follows, is_new=True, times_output=times_output)
         self._events = {node: _NodeEventWatcher(config.socket_path) for node, config in self.configs.items()}
 
     async def wait_for_change(self, node: str, polled_ago_s: float) -> None:

@@ -1,0 +1,55 @@
+"""Operates a lab's cluster in a guest kernel. Written answers and points stay outside the guest."""
+
+from __future__ import annotations
+
+import pickle
+from typing import TypeVar
+
+import msgspec
+
+from shoal.course.cluster_checks import outcome_given_gaps
+from shoal.course.grade import ConditionOutcome
+from shoal.course.lab import Condition
+from shoal.course.script.guest_messages import Checked, RunScript, ScriptEnded
+from shoal.guest.machine import GuestExitedEarly, GuestMachine
+from shoal.guest.messages import Data, Serve
+from shoal.judge.verdict import Verdict
+from shoal.scenario.worlds.testbed import Unsupported
+
+MESSAGE_BYTES_MAX = 8 << 20
+Reply = TypeVar("Reply")
+
+
+class GuestLabCluster:
+    """Runs answer.sh in a booted guest, and then checks conditions there.
+
+    If the guest ends early, as it does at its limits, all remaining conditions are undecided.
+    """
+
+    def __init__(self, machine: GuestMachine, shared: tuple[str, ...]) -> None:
+        self._machine = machine
+        self._trouble = ""
+        machine.message_bytes_max = MESSAGE_BYTES_MAX
+        machine.queue_message(Serve(f"{__package__}.in_guest", shared))
+
+    def run_script(self, request: RunScript) -> ScriptEnded:
+        """Start the cluster, and run answer.sh."""
+        return self._ask(request, ScriptEnded) or ScriptEnded(b"", [])
+
+    def check_condition(self, condition: Condition) -> ConditionOutcome:
+        """Evaluate one condition on the cluster that answer.sh has left."""
+        if (checked := self._ask(condition, Checked)) is None:
+            return ConditionOutcome(Verdict(undecided=(self._trouble,)))
+        return outcome_given_gaps(checked.gaps, condition, checked.verdict)
+
+    def _ask(self, request: RunScript | Condition, kind: type[Reply]) -> Reply | None:
+        if self._trouble:
+            return None
+        self._machine.queue_message(Data(pickle.dumps(request)))
+        try:
+            if not isinstance(reply := self._machine.receive_message(), Data):
+                raise GuestExitedEarly("the guest has sent no result")
+            return msgspec.msgpack.decode(reply.piece, type=kind)
+        except (GuestExitedEarly, Unsupported, msgspec.DecodeError, UnicodeError, RecursionError) as error:
+            self._trouble = f"with real programs, {error}"
+            return None
