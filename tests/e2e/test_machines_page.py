@@ -62,3 +62,4 @@ def test_two_laptops_from_nothing_to_a_ping(room: Room) -> None:
     (revision,) = re.findall(r'"Revision" : (\d+)', run(anna, home, status))
     said = run(anna, home, *(command.replace("123456", revision) for command in others))
     assert f"compacted revision {revision}" in said
+    run(anna, home, "shoal down --name classroom")  # ends the gateway that `shoal connect` has started
