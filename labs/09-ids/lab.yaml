@@ -57,7 +57,7 @@ runs:
       - *some
   adversary:
     workload: unique-ids
-    time_limit: 4s
+    time_limit: 3s
     rate: 60
     clients: 60
     nemesis: [crash-point, pause-point, partition, clock-skew, lull]
@@ -65,6 +65,18 @@ runs:
     recovery: 10s
     tries: 3
     sizes: [{nodes: 1, rate: 150}, {nodes: 2}]
+  search-crashes:
+    nodes: 1
+    workload: unique-ids
+    script:
+      - {do: search, faults: [crash], schedules: 10}
+      - &next {do: send, body: *generate}
+      - &restarted {do: wait, for: 50ms}
+      - *next
+      - *restarted
+      - *next
+      - *restarted
+      - *next
 checks:
   - name: Echo
     points: 1
@@ -89,4 +101,5 @@ checks:
     conditions:
       - {run: crash, hint: "The id relies on memory, which begins anew at each start."}
       - {run: long-life, hint: "Each life has a fixed range of ids, but a life can last any time."}
+      - {run: search-crashes, hint: "A node answers before it saves, or saves too little for a second crash."}
       - {run: adversary, hint: "A node answers before it saves, or the parts of an id run into each other."}

@@ -76,9 +76,19 @@ runs:
     nemesis: [partition, partition-point, one-way, loss, duplicate, late-copy, latency, hold, clock-skew, lull]
     nemesis_interval: 1s
     recovery: 10s
-    tries: 4
-    sizes: [{nodes: 3, rate: 4}, {nodes: 3, rate: 60}, {nodes: 4, rate: 4}]
+    tries: 3
+    sizes: [{nodes: 4, rate: 4}, {nodes: 3, rate: 60}]
   busy: {nodes: 5, workload: broadcast, time_limit: 5s, rate: 40, latency: 50ms}
+  search-messages:
+    workload: broadcast
+    topology: line
+    script:
+      - {do: search, faults: [drop, hold, repeat], schedules: 8, for: 2s}
+      - {do: send, nodes: [<<one>>], body: {type: broadcast, message: 1}}
+      - {do: send, nodes: [<<other>>], body: {type: broadcast, message: 2}}
+      - {at: 1.1s, do: send, nodes: [<<one>>], body: {type: broadcast, message: 3}}
+      # An answer that was held until now confirms only the values before this one.
+      - {at: 3s, do: send, nodes: [<<one>>], body: {type: broadcast, message: 4}}
 checks:
   - name: One node
     points: 1
@@ -99,6 +109,7 @@ checks:
       - {run: apart}
       - {run: short-cut, hint: A lost message is not sent again.}
       - {run: long-cut, hint: "A sender gives up, or its pauses grow beyond 10 s."}
+      - {run: search-messages, hint: A late answer confirms values that its sender has not got.}
       - {run: faults, at_least: {answered: 1}}
   - name: Few messages
     points: 2

@@ -60,8 +60,6 @@ runs:
     sizes: [{rate: 4}, {rate: 60}]
   crash:
     script: [{do: partition, nodes: [<<one>>]}, *add, {do: kill}, {do: start}, {do: heal}, *agree]
-  last-words:
-    script: [{do: halt, nodes: [<<one>>]}, {do: ask, nodes: [<<one>>], body: {type: add, delta: <<amount>>00}, or_end: true}, {do: kill}, {do: start}, *agree]
   restart:
     script: [*add, *agree, {do: kill, nodes: [<<other>>]}, {do: start}, *agree, {do: kill}, {do: start}, *add-more, *both]
   one-restart:
@@ -92,7 +90,16 @@ runs:
     nemesis: [crash-point]
     nemesis_interval: 1s
     recovery: 10s
-    tries: 10
+    tries: 6
+  search-crashes:
+    workload: pn-counter
+    rule: same_sum
+    script:
+      - {do: search, faults: [crash], schedules: 14, for: 2s}
+      - {do: send, nodes: [<<one>>], body: {type: add, delta: <<amount>>00}}
+      - {do: send, nodes: [<<other>>], body: {type: add, delta: -1}}
+      - {at: 1.1s, do: send, nodes: [<<one>>], body: *more}
+      - {do: wait, for: 1.5s}
 checks:
   - name: The right sum
     points: 2
@@ -113,7 +120,7 @@ checks:
     after: [A bad network]
     conditions:
       - {run: crash, hint: An addition is not saved before its answer.}
-      - {run: last-words, hint: "A node answers first, and saves afterwards."}
+      - {run: search-crashes, hint: "A node answers first, and saves afterwards."}
       - {run: restart, hint: "A node does not get back what the others have added, or does not go on with its own count."}
       - {run: one-restart, hint: "The others still know a node's old state, and take it for newer than the state after the restart."}
       - {run: crashes, hint: &unsaved A node tells or confirms something that it has not saved.}

@@ -73,7 +73,7 @@ runs:
     nemesis: [crash-point, pause-point, latency, hold, clock-skew, lull]
     nemesis_interval: 0.5s
     recovery: 10s
-    tries: 4
+    tries: 3
     sizes: [{rate: 60, clients: 45}]
   slow-store:
     services: true
@@ -84,7 +84,7 @@ runs:
     clients: 15
     nemesis: [hold, pause-point, latency, clock-skew, lull]
     nemesis_interval: 0.5s
-    tries: 5
+    tries: 4
   commit:
     services: true
     script:
@@ -121,6 +121,16 @@ runs:
       - do: ask
         body: {type: list_committed_offsets, keys: [<<key>>, <<second_key>>]}
         answer: {offsets: {<<key>>: <<high>>, <<second_key>>: 0}}
+  search-sends:
+    services: true
+    workload: kafka
+    rule: [no_holes, shows_all]
+    script:
+      - {do: search, faults: [hold, crash], schedules: 18, for: 1s}
+      - {do: send, nodes: [<<one>>], body: {type: send, key: <<key>>, msg: 1}, within: 0s}
+      - {do: send, nodes: [<<other>>], body: {type: send, key: <<key>>, msg: 2}}
+      - {at: 2s, do: send, nodes: [<<one>>], body: {type: send, key: <<key>>, msg: 3}}
+      - {at: 4s, do: send, body: {type: poll, offsets: {<<key>>: 0}}}
 checks:
   - name: One node
     points: 1
@@ -154,11 +164,13 @@ checks:
     conditions:
       - {run: busy, without: [], at_least: {answered: 0.8}}
       - {run: busy, without: [lost message, skipped message]}
-      - {run: adversary, without: [lost message, skipped message, broken rule], hint: "A send takes its offset and stores its message in two steps, and can stop between them."}
+      - {run: search-sends, without: [lost message, skipped message, broken rule], hint: &two-steps "A send takes its offset and stores its message in two steps, and can stop between them."}
+      - {run: adversary, without: [lost message, skipped message, broken rule], hint: *two-steps}
   - name: Each message once, in order
     points: 1
     after: [No holes]
     conditions:
       - {run: busy, without: &disorder [two messages, doubled message, backwards, invented value, no answer]}
+      - {run: search-sends, without: *disorder}
       - {run: adversary, without: *disorder}
       - {run: slow-store, without: *disorder}

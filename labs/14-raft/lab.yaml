@@ -957,7 +957,7 @@ runs:
     one_sender: *leaders
     nemesis: [latency, late-copy, hold, partition, partition-point, pause, one-way, loss]
     nemesis_interval: 1.5s
-    tries: 8
+    tries: 3
     sizes: [{nodes: 5}]
   adversary:
     time_limit: 14s
@@ -970,7 +970,7 @@ runs:
     nemesis: &all-faults [partition-point, crash-point, pause-point, one-way, loss, late-copy, latency, hold, clock-skew, lull]
     nemesis_interval: 2s
     recovery: 10s
-    tries: 4
+    tries: 3
   adversary-of-five:
     nodes: 5
     time_limit: 14s
@@ -994,6 +994,36 @@ runs:
     script: [{at: 4.9s, do: repeat}, {do: wait, for: 1s}]
     tries: 2
     sizes: [{nodes: 5}]
+  search-election:
+    rule: one_vote
+    observe: [request_vote]
+    one_sender: *leaders
+    script:
+      # Two candidates compete, and one of them lacks an entry.
+      - *elect
+      - {do: partition, nodes: [c]}
+      - {do: send, nodes: [leader], body: *change, within: 0.3s}
+      - *cut
+      - {do: pause, nodes: [b, c]}
+      - {do: wait, for: 1.5s}
+      - {do: search, faults: [hold, repeat], schedules: 24, for: 25ms}
+      - *heal
+      - {do: wait, for: 0.5s}
+  search-requests:
+    rule: one_store
+    one_sender: *leaders
+    script:
+      # Two writes reach a bare majority. Then the followers have to go on without their leader.
+      - *elect
+      - {do: partition, nodes: [c]}
+      - {do: search, faults: [hold, repeat, crash], schedules: 18, for: 55ms}
+      - {do: send, nodes: [b], body: {type: write, key: <<key>>, value: <<old>>}, within: 0.3s}
+      - {do: send, nodes: [leader], body: *change, within: 0.5s}
+      - {do: send, nodes: [leader], body: *get, within: 0.5s}
+      - *heal
+      - *cut
+      - {do: wait, for: 2.5s}
+      - {do: send, body: *get, nodes: [b, c]}
 checks:
   - name: One leader a term
     points: 5
@@ -1016,7 +1046,7 @@ checks:
       - {hint: *late-votes-hint, run: late-votes-of-five}
       - {hint: *campaign-hint, run: campaign-of-five}
       - {hint: *step-down-hint, run: step-down-of-three}
-      - {hint: A node clears its vote although the term stays the same., run: elections}
+      - {hint: &cleared A node clears its vote although the term stays the same., run: elections}
   - name: Replication
     points: 6
     after: [One leader a term]
@@ -1065,6 +1095,8 @@ checks:
       - {hint: *figure-8-hint, run: figure-8-of-five}
       - {hint: "An older request of a client happens again when its copy arrives after newer ones. Its last msg_id is not enough, unless you compare by size.", run: older-request}
       - {hint: A confirmed value is gone after a crash of a follower whose entries were replaced. It must save its log also if that has not grown., run: replaced-entries}
+      - {hint: *cleared, run: search-election}
+      - {run: search-requests}
       - {hint: *two, run: adversary, without: [two senders]}
       - {run: adversary}
       - {run: adversary-of-five}

@@ -79,7 +79,19 @@ runs:
     clients: 6
     nemesis: [crash-point, retry, hold, pause-point, lull]
     nemesis_interval: 0.5s
-    tries: 6
+    tries: 3
+  search-crashes:
+    nodes: 1
+    last_requests: last_balance
+    observe: *all
+    rule: [same_answer, exactly_once]
+    script:
+      - {do: search, faults: [drop, repeat, crash], retry: true, schedules: 30}
+      - {do: send, client: chris, body: &take {type: withdraw, amount: <<more>>}, within: 50ms}
+      - {at: 0.1s, do: send, client: carol, body: {type: deposit, amount: <<amount>>00}, within: 50ms}
+      - {at: 0.2s, do: send, client: carol, body: *balance, within: 50ms}
+      - {at: 0.3s, do: send, client: chris, body: *take}
+      - {do: wait, for: 1s}
 checks:
   - name: The account
     points: 1
@@ -104,4 +116,5 @@ checks:
     conditions:
       - {run: crash, hint: "The table of answers does not outlive a crash, as the balance does."}
       - {run: error-and-crash}
-      - {run: adversary, hint: "A node answers before it saves, or saves in two steps."}
+      - {run: search-crashes, hint: &unsaved "A node answers before it saves, or saves in two steps."}
+      - {run: adversary, hint: *unsaved}

@@ -58,7 +58,7 @@ runs:
     sizes: [{nodes: 3}, {nodes: 5, rate: 10}]
     nemesis: *all-faults
     nemesis_interval: 1s
-    tries: 4
+    tries: 3
   concurrent:
     script:
       - *cut
@@ -95,6 +95,16 @@ runs:
     nemesis: [partition, partition-point, one-way, loss, late-copy, latency, hold, clock-skew]
     nemesis_interval: 1s
     tries: 2
+  search-messages:
+    last_requests: last_read
+    rule: [only_grows, causal, everywhere]
+    script:
+      - {do: search, faults: [hold, drop, repeat], schedules: 8, for: 2s}
+      - {do: send, nodes: [<<one>>], body: {type: post, text: p1}}
+      - {do: send, nodes: [<<one>>], body: {type: post, text: p2}}
+      - {at: 1.1s, do: send, nodes: [<<other>>], body: {type: post, text: p3}}
+      - {at: 2.2s, do: send, nodes: [<<third>>], body: {type: post, text: p4}}
+      - {at: 3.3s, do: send, nodes: [<<one>>], body: {type: post, text: p5}}
 checks:
   - name: Everywhere
     points: 2
@@ -106,6 +116,7 @@ checks:
     after: [Everywhere]
     conditions:
       - {run: answer-first}
+      - {run: search-messages}
       - {run: adversary, at_least: {answered: 1}}
   - name: Before, after or concurrent
     points: 1

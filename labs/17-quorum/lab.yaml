@@ -4,7 +4,7 @@ vary:
   one, other, third: [n1, n2, n3]
   p, q, r, s, t: [n1, n2, n3, n4, n5]
   key, second_key: 1000-9999
-  old, new, third_value, fourth_value, fifth_value, sixth_value: 100-999
+  old, new: 100-999
 hints:
   - Both requests have the same two phases. First ask a majority, then tell a majority.
   - A version is a counter and something that no other write has. A node keeps a copy only if its version is higher.
@@ -64,7 +64,7 @@ runs:
     rate: 25
     clients: 45
     nemesis: [hold]
-    tries: 9
+    tries: 7
     sizes: [{}, {nodes: 5, rate: 15}]
   half-done:
     requests: request
@@ -80,62 +80,6 @@ runs:
     sizes: [{nodes: 5, rate: 20}]
   crash:
     script: [*old, {do: kill}, {do: start}, *read-old]
-  last-copy:
-    script:
-      # Only two nodes get the write, and one of them dies as it confirms. Then only that one meets the reader.
-      - {do: partition, nodes: [<<third>>]}
-      - {do: halt, nodes: [<<other>>], skip: 1}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>}, or_end: true}
-      - {do: kill, nodes: [<<one>>, <<other>>]}
-      - {do: heal}
-      - {do: start, nodes: [<<other>>]}
-      - *read-old
-  same-version:
-    rule: one_register
-    nemesis: [latency]  # which of two equal versions wins depends on the order of answers
-    tries: 3
-    script:
-      # A node dies as it hands out a version, and writes again without the node that got it. Answers differ in the
-      # number of messages before that point, so there are several rounds.
-      - &apart {do: partition, nodes: [<<third>>]}
-      - {do: halt, nodes: [<<one>>], skip: 3}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<old>>}, background: true}
-      - {do: wait, for: 0.2s}
-      - &die {do: kill, nodes: [<<one>>]}
-      - {do: heal}
-      - &away {do: partition, nodes: [<<other>>]}
-      - &back {do: start, nodes: [<<one>>]}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<new>>}}
-      - {do: heal}
-      - *apart
-      - &two {do: ask, nodes: [<<other>>, <<one>>], body: *get, times: 2}
-      - {do: heal}
-      - *apart
-      - {do: halt, nodes: [<<one>>], skip: 5}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<third_value>>}, background: true}
-      - {do: wait, for: 0.2s}
-      - *die
-      - {do: heal}
-      - *away
-      - *back
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<fourth_value>>}}
-      - {do: heal}
-      - *apart
-      - *two
-      - {do: heal}
-      - *apart
-      - {do: halt, nodes: [<<one>>], skip: 6}
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<fifth_value>>}, background: true}
-      - {do: wait, for: 0.2s}
-      - *die
-      - {do: heal}
-      - *away
-      - *back
-      - {do: ask, nodes: [<<one>>], body: {type: write, key: <<key>>, value: <<sixth_value>>}}
-      - {do: heal}
-      - *apart
-      - *two
-      - {do: heal}
   adversary:
     requests: request
     last_requests: read_all
@@ -146,7 +90,43 @@ runs:
     clients: 90
     nemesis: [crash-point, pause-point, partition, loss, latency, hold, late-copy, clock-skew, lull]
     nemesis_interval: 0.5s
-    tries: 3
+    tries: 2
+  search-messages:
+    rule: one_register
+    script:
+      # Two writes compete, and then each majority is read.
+      - {do: search, faults: [hold, repeat], schedules: 16, for: 0.5s}
+      - {do: send, nodes: [n1], body: &first {type: write, key: <<key>>, value: <<old>>}, within: 0s}
+      - &second {do: send, nodes: [n1], body: *change}
+      - {do: wait, for: 0.5s}
+      - &without-n3 {do: partition, nodes: [n3]}
+      - {do: send, nodes: [n1], body: *get}
+      - {do: heal}
+      - &without-n1 {do: partition, nodes: [n1]}
+      - &ask-n2 {do: send, nodes: [n2], body: *get}
+      - {do: heal}
+      - &without-n2 {do: partition, nodes: [n2]}
+      - &ask-n3 {do: send, nodes: [n3], body: *get}
+  search-crashes:
+    rule: one_register
+    script:
+      # Each request meets another majority, so a single node has to pass on what the last one did.
+      # The nodes are fixed, so that n2 answers once before the other node of a majority, and once after it.
+      - {do: search, faults: [crash], schedules: 30, for: 1s}
+      - *without-n3
+      - {do: send, nodes: [n1], body: *first}
+      - {at: 0.5s, do: heal}
+      - *without-n2
+      - *second
+      - {at: 1s, do: heal}
+      - *without-n1
+      - *ask-n2
+      - {do: heal}
+      - *without-n3
+      - *ask-n2
+      - {do: heal}
+      - *without-n2
+      - *ask-n3
 checks:
   - name: Majorities
     points: 3
@@ -160,12 +140,12 @@ checks:
     after: [Majorities]
     conditions:
       - {run: slow-messages, hint: &half-done "A read does not leave its value on a majority, a late message undoes a newer one, or two writes on one node share a version."}
+      - {run: search-messages, hint: *half-done}
       - {run: half-done, hint: *half-done}
   - name: Crashes
     points: 2
     after: [A write that is half done]
     conditions:
       - {run: crash, hint: The copies are not saved.}
-      - {run: last-copy, hint: A node does not save a copy before it confirms it.}
-      - {run: same-version, hint: "After a crash in a write, the next write gets the same version."}
+      - {run: search-crashes, hint: "A node does not save a copy before it confirms it. Or after a crash in a write, the next write gets the same version."}
       - {run: adversary}

@@ -50,13 +50,6 @@ runs:
       - {do: ask, nodes: [<<one>>], body: *commit, answer: *aborted, background: true}
       - {do: wait, for: 4s}
       - {do: ask, nodes: [<<one>>], body: *status, answer: *aborted, why: A coordinator that lacks a vote aborts within 4 s (step 2).}
-  copies:
-    script:
-      # The coordinator's messages come again, the oldest last. The nodes are asked before they can ask it.
-      - *commits
-      - *everywhere
-      - {do: repeat, nodes: [<<one>>]}
-      - {do: ask, body: *status, answer: *committed}
   network:
     requests: request
     last_requests: ask_all
@@ -67,7 +60,7 @@ runs:
     clients: 30
     nemesis: [hold, late-copy, partition-point, one-way, loss, duplicate, latency, clock-skew, lull]
     nemesis_interval: 1.5s
-    tries: 4
+    tries: 2
   long-cuts:
     requests: request
     last_requests: ask_all
@@ -84,16 +77,15 @@ runs:
   kept-veto:
     script: [*vetoes, *kill, *start, *aborts]
   crash-points:
-    # On a good network, more transactions get as far as their commit.
+    # With few kinds of fault, more transactions get as far as their commit.
     requests: request
     last_requests: ask_all
     rule: [known_states, atomic, stays_final, settles]
     time_limit: 6s
     rate: 10
     clients: 24
-    nemesis: [crash-point]
+    nemesis: [crash-point, loss]
     nemesis_interval: 0.15s
-    tries: 3
   adversary:
     requests: request
     last_requests: ask_all
@@ -104,7 +96,28 @@ runs:
     clients: 24
     nemesis: [crash-point, pause-point, loss, late-copy, latency, hold, clock-skew, lull]
     nemesis_interval: 0.5s
-    tries: 4
+    tries: 2
+  search-messages:
+    last_requests: ask_all
+    rule: &timely [known_states, atomic, stays_final, settles, in_time]
+    script:
+      - {do: search, faults: [hold, drop, repeat], schedules: 46}
+      - &begin {do: send, nodes: [<<one>>], body: *commit, within: 0s}
+      - &soon {at: 1.3s, do: send, body: *status, within: 0.1s}
+      - &later {at: 7s, do: send, body: *status, within: 0.1s}
+  search-veto:
+    last_requests: ask_all
+    rule: *timely
+    script:
+      - {do: send, nodes: [<<third>>], body: *veto}
+      - {do: search, faults: [hold, repeat], schedules: 12}
+      - *begin
+      - *soon
+      - *later
+  search-crashes:
+    last_requests: ask_all
+    rule: [known_states, atomic, stays_final, settles]
+    script: [{do: search, faults: [crash, outage], schedules: 36, for: 1.2s}, *begin, *soon, *later]
 checks:
   - name: All or none
     points: 2
@@ -118,7 +131,8 @@ checks:
     after: [All or none]
     conditions:
       - {run: no-vote, hint: "The coordinator has no timeout, does not tell its client, or counts a node's vote twice."}
-      - {run: copies, hint: A late copy of a message undoes a decision.}
+      - {run: search-messages, hint: &late "A late message or copy undoes a decision, or a node decides while a message is still on its way."}
+      - {run: search-veto, hint: *late}
       - {run: network}
       - {run: long-cuts, hint: "A prepared node decides by itself after a while, or stops asking."}
   - name: Crashes
@@ -127,5 +141,6 @@ checks:
     conditions:
       - {run: crash, hint: A decision is not saved.}
       - {run: kept-veto, hint: A veto is not saved.}
-      - {run: crash-points, hint: &unsaved A node gives a promise before it has saved it.}
+      - {run: search-crashes, hint: &unsaved "A node gives a promise before it has saved it, or does not finish its work after a crash."}
+      - {run: crash-points, hint: *unsaved}
       - {run: adversary, hint: *unsaved}

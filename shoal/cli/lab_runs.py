@@ -18,6 +18,8 @@ from shoal.cli.output import json_option, name_option, print_json, print_next_st
 from shoal.cli.parameter_types import TIME
 from shoal.cli.terminal import set_status_line
 from shoal.maelstrom.settings import TIME_LIMIT_S_MAX, Settings
+from shoal.maelstrom.steps import search_step_of
+from shoal.maelstrom.systematic.schedule import parse_schedule
 
 if TYPE_CHECKING:
     from shoal.course.workplace import StudentLabFolder
@@ -86,6 +88,9 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
     default=1,
     help="Number of the try to replay, if the lab plays this run several times.",
 )
+@click.option(
+    "--schedule", metavar="FAULTS", help="Faults of a search to replay, as a failed check names them."
+)
 @click.option("--until", type=TIME, help="Show the messages before this time.  [default: the first mistake]")
 @click.option(
     "--shrink/--no-shrink",
@@ -134,7 +139,7 @@ def replay(
                 f'this lab has no program: "{suggested_command("trace --help")}" shows how to follow packets'
             )
         with _prepare_run(place, run, seed, "", number) as chosen:
-            settings = _apply_workload_options(chosen.settings, sizes)
+            settings = _apply_schedule(_apply_workload_options(chosen.settings, sizes), sizes["schedule"])
             played = RecordedRun.play_and_record(partial(chosen.play, settings, chosen.seed))
             shrinks = not (given or as_json or until is not None) if shrink is None else shrink
             if shrinks and played.result.mistakes and settings.time_limit_s:
@@ -174,6 +179,18 @@ def _apply_workload_options(settings: Settings, sizes: dict[str, Any]) -> Settin
     if changes and not settings.time_limit_s:
         raise click.UsageError("this run is only a script: leave out the options for a workload")
     return dataclasses.replace(settings, **changes)
+
+
+def _apply_schedule(settings: Settings, text: str | None) -> Settings:
+    """Return the settings with --schedule applied. Raises UsageError."""
+    if text is None:
+        return settings
+    if search_step_of(settings.script) is None:
+        raise click.UsageError("this run has no search: leave out --schedule")
+    try:
+        return dataclasses.replace(settings, schedule=parse_schedule(text))
+    except ValueError as error:
+        raise click.UsageError(f"--schedule: {error}") from None
 
 
 def _replay_result_as_json(result: Result, diagram: RunSequenceDiagram) -> dict[str, Any]:

@@ -249,7 +249,7 @@ def _grade_program(job: GradingJob, lab: Lab, progress: Callable[[str], None]) -
         and (source := next((file for file in PROGRAMS[::-1] if file in job.files), name)) != name
     ):
         notes.append(f'Without the file "main", Shoal would build {source}.')
-    return job.make_grade(lab, check_marks, *notes, remark=checks.differs or "")
+    return job.make_grade(lab, check_marks, *notes, *checks.describe_searches(), remark=checks.differs or "")
 
 
 def _check_results_for_build_error(

@@ -81,6 +81,16 @@ class LabRunConfig(Struct, frozen=True, kw_only=True):
     """Message type -> field. For each value of that field, only one node may send that type."""
 
     @property
+    def search(self) -> steps.Search | None:
+        """The `search` step of the script, if it has one."""
+        return steps.search_step_of(self.script)
+
+    @property
+    def has_own_requests(self) -> bool:
+        """Whether the clients send requests that the lab defines, in place of those of a workload."""
+        return bool(self.requests or (self.search and self.workload == LabRunConfig().workload))
+
+    @property
     def rule_names(self) -> tuple[str, ...]:
         """The names of the functions in the lab's rules.py that check this run's history."""
         if isinstance(self.rule, str):

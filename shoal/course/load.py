@@ -20,6 +20,7 @@ from shoal.advice.suggestions import suggested_command
 from shoal.course.lab import Condition, Lab, LabError, LabRunConfig, LabRunConfigWithRules
 from shoal.course.reasons import required_feedback_keys
 from shoal.course.rules import RULES, defined_function_names
+from shoal.course.searches import find_search_errors
 from shoal.maelstrom import steps
 from shoal.maelstrom.adversary import POINT_KINDS
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
@@ -217,7 +218,11 @@ def _find_lab_definition_errors(lab: Lab, functions: Sequence[str]) -> Iterator[
             ):
                 yield ("checks", number, "conditions", place), reason
     for name, run in lab.runs.items():
-        for key, reason in (*_find_run_config_errors(run), *_find_rule_errors(run, functions)):
+        for key, reason in (
+            *_find_run_config_errors(run),
+            *find_search_errors(run),
+            *_find_rule_errors(run, functions),
+        ):
             yield ("runs", name, *key), reason
     for fact in sorted(set(lab.readable).difference(lab.facts)):
         yield ("readable",), f'there is no fact "{fact}": this lab has {", ".join(lab.facts) or "none"}'
@@ -322,7 +327,7 @@ def _find_rule_errors(run: LabRunConfig, functions: Sequence[str]) -> Iterator[P
             yield (key,), f'{RULES} has no function "{name}": it has {", ".join(functions) or "none"}'
     if run.requests and (not run.rule or not run.time_limit or run.workload != LabRunConfig().workload):
         yield ("requests",), "requests needs a rule and a time_limit, and takes the place of a workload"
-    if run.last_requests and not run.requests:
+    if run.last_requests and not run.has_own_requests:
         yield ("last_requests",), "last_requests needs requests"
     if run.observe and not run.rule:
         yield ("observe",), "observe needs a rule"

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from typing import NamedTuple
 
 import msgspec
 
@@ -14,6 +15,7 @@ from shoal.course.lab import Condition, Lab, LabError, LabRunConfig
 from shoal.course.messages import MessageSenderTracker, NodeResponseRecorder
 from shoal.course.reasons import feedback_for_finding
 from shoal.course.rules import RulesFileErrorMessage, make_history_checker, make_request_generators
+from shoal.course.searches import NO_SEARCH, SearchCoverage
 from shoal.judge.history import Operation
 from shoal.judge.verdict import Finding, Verdict
 from shoal.maelstrom import steps
@@ -26,6 +28,8 @@ from shoal.maelstrom.result import Result
 from shoal.maelstrom.run import BROKEN, FLOOD, QUIET, MaelstromRunCallbacks
 from shoal.maelstrom.script import step_of_finding
 from shoal.maelstrom.settings import Limits, Settings
+from shoal.maelstrom.systematic.frontier import ScheduleFrontier
+from shoal.maelstrom.systematic.schedule import Schedule, format_schedule
 from shoal.maelstrom.workloads.workload import Options
 from shoal.node.interfaces import Clock
 from shoal.scenario.schema.values import Seconds
@@ -41,24 +45,6 @@ MEASURES = {
     "messages_of_one_node": "one node sent {:.0f} messages to the others",
     "spread_s": "a value took {:.2f} s to reach all nodes",
 }
-
-
-def run_student_program(
-    run: LabRunConfig,
-    choice: ProgramInvocation,
-    seed: int,
-    jail: Limits | None,
-    watch: MaelstromRunCallbacks = QUIET,
-    cluster: str = "",
-) -> Result:
-    """Run a student's program through one of the test runs that a lab defines, and return the result.
-
-    If ``cluster`` names a live cluster, the program runs in containers there. Raises StartError, Failed,
-    ClusterError, LabError.
-    """
-    return run_student_program_with_settings(
-        run, maelstrom_settings_of(run, jail, cluster), choice, seed, watch
-    )
 
 
 def config_and_seed_for_repetition(run: LabRunConfig, seed: int, number: int) -> tuple[LabRunConfig, int]:
@@ -148,6 +134,15 @@ def run_student_program_with_settings(
     return msgspec.structs.replace(result, verdict=senders.verdict + result.verdict, measures=measures)
 
 
+class _Attempt(NamedTuple):
+    """One try or schedule of a lab's run."""
+
+    replay: str
+    run: LabRunConfig
+    settings: Settings
+    result: Result
+
+
 class StudentProgramChecker:
     """Evaluates a lab's conditions by running a student's program.
 
@@ -160,9 +155,17 @@ class StudentProgramChecker:
         self._own = next(iter(labs.values()))
         self._choice = choice
         self._jail = jail
-        self._results: dict[tuple[str, int, int], Result] = {}
+        self._results: dict[str, Result] = {}
+        """The result of each played run, by the command that replays it."""
+        self._coverage: dict[str, SearchCoverage] = {}
         self.differs: str | None = None
         """The first difference between a failed run and its replay; None until one was replayed."""
+
+    def describe_searches(self) -> list[str]:
+        """Return notes that tell the student what the searches have covered so far."""
+        if self._coverage and not self._choice.language:
+            return [NO_SEARCH]
+        return [coverage.describe(name) for name, coverage in self._coverage.items()]
 
     def check_condition(self, condition: Condition) -> ConditionOutcome:
         """Evaluate a condition with every seed. Raises StartError.
@@ -186,62 +189,84 @@ class StudentProgramChecker:
         return worst
 
     def _repeat_run_until_failure(self, lab: Lab, condition: Condition, seed: int) -> ConditionOutcome:
-        """Play a condition's test run up to `tries` times with varying faults, and stop at a failure.
+        """Play a condition's test run with each of its tries or schedules, and stop at a failure.
 
         Faults can leave a single repetition with too little to judge. So the outcome is undecided only if all
         repetitions are undecided, or if the lab's rules.py has a bug.
         """
         outcomes = []
-        for number in range(1, lab.runs[condition.run].tries + 1):
-            (run, try_seed), key = (
-                config_and_seed_for_repetition(lab.runs[condition.run], seed, number),
-                (condition.run, seed, number),
-            )
-            if key not in self._results:
-                try:
-                    self._results[key] = self._play_unless_program_cannot_start(run, try_seed)
-                except LabError as error:  # from rules.py, which may fail on this student's answers alone
-                    return ConditionOutcome(Verdict(undecided=(str(error),)))
-            verdict = _evaluate_condition(condition, run, self._results[key])
-            replay = f"lab replay {condition.run} --seed {seed}"
-            if number > 1:
-                replay += f" --try {number}"
-            if verdict.findings:
-                self._replay_first_failure(run, self._results[key])
-                why, hint = feedback_for_finding(lab, condition, verdict.findings[0])
-                return ConditionOutcome(verdict, why, replay, hint)
-            outcomes.append(ConditionOutcome(verdict, replay=replay if verdict.undecided else ""))
+        run = lab.runs[condition.run]
+        attempts = self._search if run.search else self._play_tries
+        try:
+            for attempt in attempts(condition.run, run, seed):
+                verdict = _evaluate_condition(condition, attempt.run, attempt.result)
+                if verdict.findings:
+                    self._replay_first_failure(attempt)
+                    why, hint = feedback_for_finding(lab, condition, verdict.findings[0])
+                    return ConditionOutcome(verdict, why, attempt.replay, hint)
+                outcomes.append(ConditionOutcome(verdict, replay=attempt.replay if verdict.undecided else ""))
+        except LabError as error:  # from rules.py, which may fail on this student's answers alone
+            return ConditionOutcome(Verdict(undecided=(str(error),)))
         for outcome in outcomes:
             if any(isinstance(reason, RulesFileErrorMessage) for reason in outcome.verdict.undecided):
                 return outcome
         return next((outcome for outcome in outcomes if outcome.verdict), outcomes[0])
 
-    def _play_unless_program_cannot_start(self, run: LabRunConfig, seed: int) -> Result:
-        """Run the student's program through one of the lab's test runs, and return the result.
+    def _play_tries(self, name: str, run: LabRunConfig, seed: int) -> Iterator[_Attempt]:
+        for number in range(1, run.tries + 1):
+            replay = f"lab replay {name} --seed {seed}" + (f" --try {number}" if number > 1 else "")
+            yield self._play_once(replay, *config_and_seed_for_repetition(run, seed, number))
+
+    def _search(self, name: str, run: LabRunConfig, seed: int) -> Iterator[_Attempt]:
+        """Play a run without faults, and then with one schedule after the other."""
+        assert run.search is not None
+        frontier, coverage = ScheduleFrontier(seed), self._coverage.setdefault(name, SearchCoverage())
+        schedule: Schedule | None = ()
+        for _ in range(1 + run.search.schedules if self._choice.language else 1):
+            if schedule is None:
+                return
+            replay = f"lab replay {name} --seed {seed}"
+            if schedule:
+                replay += f" --schedule {format_schedule(schedule)}"
+            is_new = replay not in self._results
+            attempt = self._play_once(replay, run, seed, schedule)
+            frontier.add_children(schedule, attempt.result.actions)
+            if is_new:
+                coverage.count(schedule, attempt.result)
+            yield attempt
+            schedule = frontier.take()
+
+    def _play_once(self, replay: str, run: LabRunConfig, seed: int, schedule: Schedule = ()) -> _Attempt:
+        """Play the run that the command ``replay`` names, unless its result is known.
 
         If the program has failed to start in each of several earlier runs, skip this run to save time, and
         return the most recent failure instead.
         """
-        played = list(self._results.values())
-        if len(played) >= STARTS_MAX and all(map(_program_failed_to_start, played)):
-            return played[-1]
-        return run_student_program(run, self._choice, seed, self._jail)
+        settings = replace(maelstrom_settings_of(run, self._jail), schedule=schedule)
+        if replay not in self._results:
+            played = self._results.values()
+            if len(played) >= STARTS_MAX and all(map(_program_failed_to_start, played)):
+                self._results[replay] = next(reversed(played))
+            else:
+                self._results[replay] = run_student_program_with_settings(run, settings, self._choice, seed)
+        return _Attempt(replay, run, settings, self._results[replay])
 
-    def _replay_first_failure(self, run: LabRunConfig, result: Result) -> None:
+    def _replay_first_failure(self, attempt: _Attempt) -> None:
         """Check that a failure is reproducible by replaying the run.
 
         This is done only once per submission.
         """
+        result = attempt.result
         is_cheap = all(
             finding.kind not in (BROKEN, FLOOD) for finding in result.mistakes
         )  # these are slow to hit
         if self.differs is None and result.run_log and is_cheap:
             play_again = partial(
-                run_student_program,
-                run,
+                run_student_program_with_settings,
+                attempt.run,
+                attempt.settings,
                 self._choice,
                 result.seed,
-                self._jail,
                 MaelstromRunCallbacks(run_log=True),
             )
             self.differs = confirm_by_replay(result, play_again).replay_differs

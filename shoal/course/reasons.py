@@ -71,7 +71,7 @@ def required_feedback_keys(condition: Condition, run: LabRunConfig) -> list[str]
     for step in run.script:
         if isinstance(step, steps.Question) and not (step.why or step.or_end):
             names.append(_feedback_key_of_step(step))
-    if run.time_limit and not run.requests:
+    if (run.time_limit or run.search) and not run.has_own_requests:
         names.append(run.workload)
     if run.one_sender:
         names.append(TWO_SENDERS)

@@ -101,7 +101,7 @@ def make_request_generators(run: LabRunConfig) -> CustomRequestFunctions | None:
     def last_requests(history: Sequence[Operation]) -> list[Body]:
         return generate_request_bodies(run.last_requests, history)
 
-    if not run.requests:
+    if not run.has_own_requests:
         return None
     return CustomRequestFunctions(next_request, last_requests if run.last_requests else None)
 

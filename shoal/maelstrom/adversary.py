@@ -7,6 +7,8 @@ elections and log repairs, and seldom the thousandth heartbeat.
 
 Crashes prefer an action that is known to be followed at once by saving a file, because a crash between the
 two leaves work half done.
+
+In a systematic search, a schedule takes the place of these random choices (systematic/).
 """
 
 from __future__ import annotations
@@ -22,6 +24,7 @@ from shoal.maelstrom.holds import MessageDelayPolicy
 from shoal.maelstrom.lulls import log_uniform_up_to
 from shoal.maelstrom.messages import Message, is_client
 from shoal.maelstrom.network import DeliveryDelay
+from shoal.maelstrom.systematic.injector import ScheduleInjector
 from shoal.node.interfaces import Clock
 
 POINT_KINDS = ("crash-point", "pause-point", "partition-point")
@@ -98,6 +101,7 @@ class Adversary:
     _rng: Callable[[str], random.Random]
     _now: Callable[[], float]
     schedule: Clock
+    search: ScheduleInjector | None = None
 
     def __post_init__(self) -> None:
         self.until_s = 0.0
@@ -144,6 +148,8 @@ class Adversary:
         the run has that fault, this call also marks the client as one whose messages may be lost or
         duplicated.
         """
+        if self.search and self.search.step.retry:
+            return timeout_s, RESEND_S
         if not self.are_client_retries_enabled:
             return timeout_s, math.inf
         self._retrying.add(client)
@@ -158,6 +164,8 @@ class Adversary:
         self, message: Message, source: str, delay_s: float, is_between_nodes: bool
     ) -> Sequence[DeliveryDelay]:
         """Choose a message's delivery times at random: none if it is lost, and two if it is duplicated."""
+        if self.search and self.search.intercepts(message, source):
+            return ()
         if not self.left_s:
             return (DeliveryDelay(delay_s),)
         if is_client(source) or is_client(message.dest):
@@ -221,6 +229,8 @@ class Adversary:
         ``what`` describes the action: sending a message or saving a file. ``received`` is the type of the
         last message that the node got.
         """
+        if self.search:
+            return self.search.node_survives(node, has_saved=what == SAVED)
         signature = received, what
         if signature in self._seen or len(self._seen) < SIGNATURES_MAX:
             self._seen[signature] += 1

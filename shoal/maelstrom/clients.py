@@ -178,15 +178,13 @@ class ClientPool:
         following: Request | None = request
         while following is not None:
             name = seat.client.name
-            is_answered, value = await self._send_and_record_request(seat, following)
+            is_answered, value = await self.send_and_record_request(seat, following)
             if not is_answered:
                 return False
             following = workload.follow_up_request(name, following, value)
         return True
 
-    async def _send_and_record_request(
-        self, seat: NodeClientAssignment, request: Request
-    ) -> tuple[bool, Any]:
+    async def send_and_record_request(self, seat: NodeClientAssignment, request: Request) -> tuple[bool, Any]:
         """Send one request, and record it in the history. Return (was it answered, result)."""
         timeout_s, resend_s = self._adversary.client_timeouts(seat.client.name, request.timeout_s)
         index = len(self._history)

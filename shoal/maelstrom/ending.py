@@ -23,6 +23,7 @@ from shoal.node.interfaces import Clock
 
 NEMESIS = "nemesis"
 """The client name under which faults appear in the history that a lab's rule gets."""
+EARLY_S = 1.5
 
 
 @dataclass(eq=False, repr=False)
@@ -71,6 +72,14 @@ class EndOfRunChecker:
         judgement = self.judge_history()
         unanswered = (Finding(SILENT, f"{node} does not answer the last reads", 0.0) for node in silent)
         return replace(judgement, findings=(*judgement.findings, *unanswered))
+
+    async def judge_early_or_after(self, rest_s: float) -> VerdictWithStatistics:
+        """Judge the history after a short wait. Unless it passes, judge it anew after all of ``rest_s``.
+
+        Most nodes recover at once, and simulating their idle time would be much of the cost of a short run.
+        """
+        early = await self.judge_after_recovery_wait(EARLY_S)
+        return early or await self.judge_after_recovery_wait(rest_s - EARLY_S)
 
     async def check_recovery_and_judge(self, disturb: Callable[[], Awaitable[bool]]) -> VerdictWithStatistics:
         """Check that the nodes have recovered: they return all acknowledged writes, and accept new requests.

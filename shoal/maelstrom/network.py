@@ -116,6 +116,8 @@ class Network:
         """The count of messages among nodes, and between nodes and services."""
         self.watch: Callable[[str, Message], None] = lambda event, message: None
         """Called with "send" or "recv" for each message. With "send", ``src`` is the real sender."""
+        self.before_delivery: Callable[[Message], None] = lambda message: None
+        """Called just before a receiver gets a message."""
         self.meets: Callable[[MessageFate, Link], None] = lambda fate, link: None
         """Called wherever a fault can touch a message."""
         self.gives_up: Callable[[str], None] = lambda reason: None
@@ -156,7 +158,7 @@ class Network:
         """Deliver each (message, sending node) pair a second time, one after the other."""
         for message, source in messages:
             await self._clock.sleep(SHORTEST_S)
-            self._deliver_message(message, source)
+            self.deliver(message, source)
 
     def is_known_participant(self, name: str) -> bool:
         """Return whether ``name`` belongs to a node, service or client, even if it has left the network."""
@@ -211,13 +213,15 @@ class Network:
         is_between_nodes = source in self.nodes and message.dest in self.nodes
         for arrival in self.arrivals(message, source, seconds, is_between_nodes):
             clock = arrival.clock or self._clock
-            clock.call_at(clock.now() + arrival.delay_s, lambda: self._deliver_message(message, source))
+            clock.call_at(clock.now() + arrival.delay_s, lambda: self.deliver(message, source))
 
-    def _deliver_message(self, message: Message, source: str) -> None:
+    def deliver(self, message: Message, source: str) -> None:
+        """Hand a message to its receiver now, unless the link is cut or the receiver is down."""
         receive, link = self._receivers.get(message.dest), (source, message.dest)
         self.meets("due", link)
         is_cut = link in self.cuts or (link, str(message.body.get("type"))) in self.typed_cuts
         if receive is not None and not is_cut:
+            self.before_delivery(message)
             self.watch("recv", message)
             receive(message)
 

@@ -11,6 +11,7 @@ import msgspec
 
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.verdict import Finding, Line, Verdict
+from shoal.maelstrom.systematic.schedule import Action
 
 VIRTUAL = "virtual: the same seed gives the same run"
 NEARLY_VIRTUAL = "virtual: the same seed gives nearly the same run"
@@ -51,6 +52,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the nodes were set up, and a client or the script has sent them a request."""
     operations: tuple[Operation, ...] = ()
     """The history of the workload's clients, if ``MaelstromRunCallbacks.history`` asks for it."""
+    actions: tuple[Action, ...] = ()
+    """In a search: the actions that further faults could hit."""
 
     @property
     def passed(self) -> bool:
@@ -78,9 +81,9 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     def as_json(self) -> dict[str, Any]:
         """Return the result as a JSON-compatible dict, for the output of `--json`."""
         plain = msgspec.to_builtins(
-            msgspec.structs.replace(self, verdict=Verdict(), run_log=(), operations=())
+            msgspec.structs.replace(self, verdict=Verdict(), run_log=(), operations=(), actions=())
         )
-        del plain["run_log"], plain["operations"], plain["has_requests"]
+        del plain["run_log"], plain["operations"], plain["has_requests"], plain["actions"]
         mistakes = [
             {"kind": finding.kind, "sentence": finding.sentence, "at_s": finding.at}
             for finding in self.mistakes

@@ -41,7 +41,10 @@ from shoal.maelstrom.result import (
 from shoal.maelstrom.script import MaelstromStepExecutor
 from shoal.maelstrom.services import start_services
 from shoal.maelstrom.settings import REST_S, Settings
-from shoal.maelstrom.steps import Halt, Repeat
+from shoal.maelstrom.steps import Halt, Repeat, search_step_of
+from shoal.maelstrom.systematic.injector import ScheduleInjector
+from shoal.maelstrom.systematic.player import SearchScriptPlayer
+from shoal.maelstrom.systematic.schedule import CRASH_KINDS
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.maelstrom.workloads.own import CustomWorkload
 from shoal.maelstrom.workloads.workload import VerdictWithStatistics
@@ -115,8 +118,11 @@ class MaelstromRun:
         self._history = History(clock.now)
         self._scripted = History(clock.now)
         self._schedule = PausableClock(clock)
+        self._search: ScheduleInjector | None = None
+        if step := search_step_of(settings.script):
+            self._search = ScheduleInjector(step, settings.schedule, self._network, clock, self._changes)
         self._adversary = adversary = Adversary(
-            settings.faults, self._seeded_rng_for, clock.now, self._schedule
+            settings.faults, self._seeded_rng_for, clock.now, self._schedule, self._search
         )
         self._network.arrivals = adversary.choose_delivery_delays
         self._network.gives_up = self._abort_as_undecided
@@ -173,6 +179,8 @@ class MaelstromRun:
             verdict = Verdict(undecided=("no request was made: raise --rate or --time-limit",))
         if verdict and settings.faults and settings.must_be_touched:
             verdict = self._effects.verdict()
+        if self._search:
+            verdict = self._search.explain(verdict)
         is_compared = self._watch.run_log or (
             verdict.findings and self._place.clock_kind in (VIRTUAL, NEARLY_VIRTUAL)
         )
@@ -190,6 +198,7 @@ class MaelstromRun:
             faults=tuple(self._changes),
             has_requests=bool([*self._history, *self._scripted]),
             operations=tuple(self._history) if self._watch.history else (),
+            actions=tuple(self._search.actions) if self._search else (),
             measures={
                 **numeric_run_statistics(tuple(self._history), self._network.sent_between_nodes),
                 **judgement.measures,
@@ -233,17 +242,17 @@ class MaelstromRun:
                     )
                     for kind in settings.faults
                 ),
-                script.play_script(settings.script),
+                self._play_script(script),
             )
-            await asyncio.gather(
-                *(self._scope.start(self._await_task_aborting_on_failure(part), "part") for part in parts)
-            )
+            await asyncio.gather(*(self._start_part(part) for part in parts))
             if self._failure.done():
                 return VerdictWithStatistics()
             if settings.recovery_s:
                 return await self._ending.check_recovery_and_judge(
                     partial(self._inject_faults_while_clients_idle, nemesis, faults)
                 )
+            if workload.has_last_requests and self._search:
+                return await self._ending.judge_early_or_after(REST_S)
             if workload.has_last_requests and (settings.time_limit_s or not settings.script):
                 return await self._ending.judge_after_recovery_wait(REST_S)
             if settings.must_be_touched and self._effects.needs_requests_to_test_faults:
@@ -254,6 +263,17 @@ class MaelstromRun:
             self._abort_with_reason(str(failure))
             return VerdictWithStatistics()
         return self._ending.judge_history()
+
+    def _start_part(self, part: Awaitable[None]) -> asyncio.Task[None]:
+        return self._scope.start(self._await_task_aborting_on_failure(part), "part")
+
+    def _play_script(self, executor: MaelstromStepExecutor) -> Awaitable[None]:
+        if self._search is None:
+            return executor.play_script(self._settings.script)
+        player = SearchScriptPlayer(
+            self._search, executor, self._clients, self._workload, self._clock, self._start_part
+        )
+        return player.play_script(self._settings.script)
 
     def _new_step_executor(self, cluster: Cluster) -> MaelstromStepExecutor:
         return MaelstromStepExecutor(
@@ -281,6 +301,8 @@ class MaelstromRun:
 
     def _make_start_spec(self, root: Path, node: str, number: int) -> ProgramStartSpec:
         halts = any(isinstance(step, Halt) for step in self._settings.script)
+        if self._search:
+            halts |= any(kind in CRASH_KINDS for kind in self._search.step.faults)
         (root / node).mkdir(parents=True, exist_ok=True)
         return ProgramStartSpec(
             self._place.command,

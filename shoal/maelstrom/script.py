@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterable, Callable, Sequence
+from collections.abc import AsyncIterable, Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
 
 import msgspec
@@ -50,6 +50,8 @@ class MaelstromStepExecutor:
     _history: History
     """The history in which the requests of `ask` and `find` steps are recorded."""
     _request_timeout_s: float
+    execute_search_step: Callable[[steps.Search | steps.Send, Sequence[str]], Awaitable[None]] | None = None
+    """Called with each step that only a search has, and with its nodes."""
 
     def __post_init__(self) -> None:
         self._questions = ScriptedRequestRunner(
@@ -70,7 +72,7 @@ class MaelstromStepExecutor:
             for number, step in enumerate(script, 1):
                 await self._clock.sleep(max(0.0, begun + step.at - self._clock.now()))
                 try:
-                    await self._execute_step(number, step)
+                    await self.execute_step(number, step)
                 except UnexpectedAnswer as unexpected:
                     if isinstance(step, steps.Question) and step.or_end:
                         self._record_fault_event(f"the script ends before its case: {unexpected}", "note")
@@ -93,7 +95,7 @@ class MaelstromStepExecutor:
             elif isinstance(step, steps.Lull):
                 await self._pause_fault_schedule(step, schedule)
             else:
-                await self._execute_step(0, step)
+                await self.execute_step(0, step)
 
     async def _pause_fault_schedule(self, step: steps.Lull, schedule: PausableClock) -> None:
         if schedule.is_pause_budget_spent:
@@ -103,8 +105,13 @@ class MaelstromStepExecutor:
         lasted_s = await schedule.pause_for(step.lasts, lambda: bool(self._frozen))
         self._changes[place] = FaultEvent(self._changes[place].at_s, f"{text} for {lasted_s:,.2f} s", "note")
 
-    async def _execute_step(self, number: int, step: steps.AnyStep | steps.DrawnStep) -> None:
+    async def execute_step(self, number: int, step: steps.AnyStep | steps.DrawnStep) -> None:
+        """Execute one step. ``number`` is its place in the script, or 0 if it is not part of one."""
         match step:
+            case steps.Search() | steps.Send():
+                assert self.execute_search_step is not None, "only a search has these steps"
+                nodes = self._resolve_nodes(step.nodes) if isinstance(step, steps.Send) else []
+                await self.execute_search_step(step, nodes)
             case steps.Wait():
                 await self._clock.sleep(step.lasts)
             case steps.Note():

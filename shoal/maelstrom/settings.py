@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from shoal.maelstrom.network import Latency
 from shoal.maelstrom.steps import AnyStep
+from shoal.maelstrom.systematic.schedule import Schedule
 from shoal.maelstrom.workloads.own import CustomRequestFunctions, Rule
 from shoal.maelstrom.workloads.workload import Options
 
@@ -52,6 +53,8 @@ class Settings:
     """The live cluster in whose containers the programs run; "" for local processes."""
     script: tuple[AnyStep, ...] = ()
     """Steps that run concurrently with the workload."""
+    schedule: Schedule = ()
+    """The faults for a script with a `search` step."""
     requests: CustomRequestFunctions | None = None
     """If set, clients send these in place of the workload's requests."""
     rule: Rule | None = None

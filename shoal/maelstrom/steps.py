@@ -5,11 +5,13 @@ Faults have the same names as in scenario files. Without `nodes`, a step applies
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Annotated, Any
 
 import msgspec
 
 from shoal.maelstrom.network import Link
+from shoal.maelstrom.systematic.schedule import FaultKind
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 Rate = Annotated[float, msgspec.Meta(ge=0, le=1)]
@@ -88,6 +90,28 @@ class Find(Question, tag="find", frozen=True, kw_only=True):
     """Allow several nodes to match, and take the first."""
     others: tuple[str, ...] = ()
     """Names for equal-sized groups of the other polled nodes. The last groups get the remainder."""
+
+
+class Search(Step, tag="search", frozen=True, kw_only=True):
+    """Let the adversary try these faults, one schedule after the other, on the rest of the script."""
+
+    faults: Annotated[tuple[FaultKind, ...], msgspec.Meta(min_length=1)]
+    schedules: Annotated[int, msgspec.Meta(ge=1, le=2000)] = 50
+    """The most schedules that a check plays, beside the run without faults."""
+    lasts: Seconds = msgspec.field(name="for", default_factory=lambda: Seconds(0.0))
+    """How long new faults can begin; by default, until the script ends."""
+    retry: bool = False
+    """Whether the faults also hit the messages of clients, which then repeat their requests."""
+
+
+class Send(NodeStep, tag="send", frozen=True, kw_only=True):
+    """A request in a search. It expects no certain response: the workload and the rules judge it."""
+
+    body: dict[str, Any]
+    within: Seconds = seconds(2.0)
+    """How long the script waits for the responses. With 0, the request competes with the next one."""
+    client: str = ""
+    """Steps with the same word here share one client for each node."""
 
 
 class Wait(Step, tag="wait", frozen=True, kw_only=True):
@@ -178,7 +202,15 @@ class Cut(Step, frozen=True, kw_only=True):
     text: str
 
 
-AnyStep = Ask | Find | Wait | Partition | Loss | Duplicate | Repeat | Heal | Halt | Kill | Start | Pause
+AnyStep = (
+    Ask | Find | Search | Send | Wait
+    | Partition | Loss | Duplicate | Repeat | Heal | Halt | Kill | Start | Pause
+)  # fmt: skip
 """The steps that a lab.yaml can contain."""
 DrawnStep = Wait | Lull | Note | Cut | Loss | Duplicate | Kill | Start | Pause | Resume
 """The steps that faults.py generates."""
+
+
+def search_step_of(script: Sequence[AnyStep]) -> Search | None:
+    """Return a script's `search` step, if it has one."""
+    return next((step for step in script if isinstance(step, Search)), None)

@@ -28,6 +28,14 @@ class GCounterWorkload(Workload):
         delta = self.rng.randint(self.delta_min, DELTA_MAX)
         return Request("add", {"type": "add", "delta": delta}, argument=delta)
 
+    def request_for(self, body: Body) -> Request:
+        match body:
+            case {"type": "read"}:
+                return _make_read_request("read")
+            case {"type": "add", "delta": int(delta)}:
+                return Request("add", body, argument=delta)
+        return super().request_for(body)
+
     def follow_up_request(self, client: str, request: Request, answer: Any) -> None:
         if request.function == LAST_READ:
             self._has_read.add(client)

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from shoal.judge.history import Operation, answered, undecided_reasons_if_none_succeeded
 from shoal.judge.values import canonical_json, format_time, short_repr
 from shoal.judge.verdict import Finding
+from shoal.maelstrom.messages import Body
 from shoal.maelstrom.workloads.workload import (
     Request,
     VerdictWithStatistics,
@@ -43,6 +44,9 @@ class UniqueIdsWorkload(Workload):
         return Request(
             "generate", {"type": "generate"}, read_answer=lambda answer: require_response_field(answer, "id")
         )
+
+    def request_for(self, body: Body) -> Request:
+        return self.next_request("") if body == {"type": "generate"} else super().request_for(body)
 
     def judge_history(self, operations: Sequence[Operation]) -> VerdictWithStatistics:
         first_by_id: dict[str, Operation] = {}

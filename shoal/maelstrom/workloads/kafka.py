@@ -49,6 +49,19 @@ class Kafka(Workload):
             return _make_poll_request(positions)
         return self._make_send_request()
 
+    def request_for(self, body: Body) -> Request:
+        match body:
+            case {"type": "send", "key": str(key), "msg": int(message)}:
+                self._written.setdefault(key, 0)
+                return _make_append_request(key, message)
+            case {"type": "poll", "offsets": dict(offsets)}:
+                return _make_poll_request(offsets)
+            case {"type": "commit_offsets", "offsets": dict(offsets)}:
+                return Request("commit", body, argument=offsets)
+            case {"type": "list_committed_offsets", "keys": list(keys)}:
+                return _make_list_offsets_request(keys)
+        return super().request_for(body)
+
     def follow_up_request(self, client: str, request: Request, answer: Any) -> Request | None:
         """Update a client's read offsets from a response, and return the commit request to send next, if any.
 
@@ -87,13 +100,17 @@ class Kafka(Workload):
             self._written[new] = 0
         message = self._next_message
         self._next_message += 1
-        return Request(
-            "send",
-            {"type": "send", "key": key, "msg": message},
-            key,
-            message,
-            lambda body: require_response_field(body, "offset", int),
-        )
+        return _make_append_request(key, message)
+
+
+def _make_append_request(key: str, message: int) -> Request:
+    return Request(
+        "send",
+        {"type": "send", "key": key, "msg": message},
+        key,
+        message,
+        lambda body: require_response_field(body, "offset", int),
+    )
 
 
 def _kafka_key_for_index(number: int) -> str:

@@ -46,6 +46,9 @@ class CustomWorkload(Workload):
     def next_request(self, client: str) -> Request:
         return _make_request(self._requests.next(self.rng, tuple(self._history)))
 
+    def request_for(self, body: Body) -> Request:
+        return _make_request(body)
+
     def follow_up_request(self, client: str, request: Request, answer: Any) -> None:
         self._unanswered.pop(client, None)
 

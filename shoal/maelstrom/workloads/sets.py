@@ -42,6 +42,13 @@ class GSetWorkload(Workload):
         self._next += 1
         return Request("add", {"type": self.add_type, self.element_field: element}, argument=element)
 
+    def request_for(self, body: Body) -> Request:
+        if body["type"] == "read":
+            return self._make_read_request("read")
+        if body["type"] == self.add_type and self.element_field in body:
+            return Request("add", body, argument=body[self.element_field])
+        return super().request_for(body)
+
     def follow_up_request(self, client: str, request: Request, answer: Any) -> None:
         if request.function == LAST_READ:
             self._has_read.add(client)

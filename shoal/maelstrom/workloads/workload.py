@@ -104,6 +104,10 @@ class Workload:
         """Return the client's next request."""
         raise NotImplementedError
 
+    def request_for(self, body: Body) -> Request:
+        """Return the request for the body of a `send` step. Raises ValueError."""
+        raise ValueError(f"this workload cannot send {short_repr(body)}")
+
     def follow_up_request(self, client: str, request: Request, answer: Any) -> Request | None:
         """Handle a response, and return the request that the client sends right after it, if any."""
         return None

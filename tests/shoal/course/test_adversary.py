@@ -101,6 +101,12 @@ def test_the_last_requests_reach_nodes_without_a_client():
     assert mark_of(TEMPLATE, OWN, rules=rules).state == "passed"
 
 
+def test_a_script_waits_longer_if_the_adversary_delays_messages():
+    slow = ("node.reply(message, value=value)", "node.after(2.5, lambda: node.reply(message, value=value))")
+    run = "nemesis: [latency], script: [{do: ask, body: {type: read, key: 1}}]"
+    assert mark_of(17, run, slow).state == "passed"
+
+
 def test_a_program_can_ask_a_service_before_it_answers_init():
     asks = """import json
 init = json.loads(input())

@@ -69,7 +69,7 @@ MISTAKES = {
     ),
     "two votes": (
         "14",
-        "elections",
+        "search-election",
         [('role, leader = "follower", message["src"]', 'globals().update(role="follower", vote=None)')],
         r"Each node has one vote(?s:.*)in term \d+, n\d votes for n\d at .*, and for n\d",
     ),
@@ -90,9 +90,10 @@ OTHER_SEEDS = {"majorities of five that share one node": 1}
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", MISTAKES)
-def test_a_run_without_a_script_finds_the_mistake(name, tmp_path):
+def test_the_adversary_finds_the_mistake(name, tmp_path):
     lab, run, changes, reason = MISTAKES[name]
-    assert not load(find(lab)).parse_with_seed(0).runs[run].script
+    config = load(find(lab)).parse_with_seed(0).runs[run]
+    assert config.search or not config.script
     mark = mark_in(run, lab, changes, tmp_path, OTHER_SEEDS.get(name, 0))
     assert mark.state == "failed"
     assert re.search(reason, mark.student_feedback())
@@ -157,11 +158,6 @@ def test_a_mistake_in_these_keys_is_told(right, wrong, error):
     file = load(LABS / "template-program")
     with pytest.raises(LabError, match=re.escape(error)):
         LabFile("mine", file.text.replace(right, wrong), file.rules).parse_with_seed(0)
-
-
-@pytest.mark.slow
-def test_a_script_waits_for_messages_that_the_adversary_delays(tmp_path):
-    assert mark_in("same-version", "17", (), tmp_path, seed=67).state == "passed"
 
 
 @pytest.mark.slow

@@ -1,0 +1,75 @@
+"""Validates the runs of a lab that have a `search` step, and tells a student what such a search covered."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from shoal.course.lab import LabRunConfig
+from shoal.maelstrom import steps
+from shoal.maelstrom.result import Result
+from shoal.maelstrom.systematic.frontier import count_choices
+from shoal.maelstrom.systematic.schedule import Schedule
+from shoal.maelstrom.workloads.catalogue import WORKLOADS
+from shoal.maelstrom.workloads.workload import Options
+from shoal.scenario.validation.problems import Problem
+
+NO_SEARCH = "The search for faults needs virtual time, so its runs were played only without faults."
+
+
+@dataclass(slots=True)
+class SearchCoverage:
+    """The counts of schedules for one run of a lab, summed over all seeds."""
+
+    possible_singles: int = 0
+    singles: int = 0
+    combinations: int = 0
+    undecided: int = 0
+
+    def count(self, schedule: Schedule, result: Result) -> None:
+        """Count a played schedule."""
+        if not schedule:
+            self.possible_singles += sum(len(action.kinds) for action in result.actions)
+        elif count_choices(schedule) == 1:
+            self.singles += 1
+        else:
+            self.combinations += 1
+        self.undecided += bool(result.undecided and not result.mistakes)
+
+    def describe(self, run: str) -> str:
+        """Return the counts as a sentence for the student."""
+        tried = f"{self.singles} of {self.possible_singles} single faults"
+        if self.combinations:
+            tried += f", and {self.combinations} of their combinations"
+        unjudged = f" {self.undecided} of its runs could not be judged." if self.undecided else ""
+        return f'The run "{run}" has tried {tried}.{unjudged}'
+
+
+def find_search_errors(run: LabRunConfig) -> Iterator[Problem]:
+    """Yield the mistakes in a run's use of the steps `search` and `send`."""
+    is_searching = False
+    for number, step in enumerate(run.script):
+        if is_searching and not isinstance(step, steps.Send | steps.Wait | steps.Partition | steps.Heal):
+            yield ("script", number), "after search, a script can have only send, wait, partition and heal"
+        is_searching |= isinstance(step, steps.Search)
+        if isinstance(step, steps.Send):
+            yield from ((("script", number), reason) for reason in _find_send_errors(run, step))
+    if not is_searching:
+        return
+    if run.time_limit or run.tries > 1 or set(run.nemesis) - {"clock-skew"}:
+        yield (), "a search chooses the faults: leave out time_limit, tries, and each nemesis but clock-skew"
+    if run.has_own_requests and not run.rule:
+        yield (), "nothing judges this search: add a rule or a workload"
+
+
+def _find_send_errors(run: LabRunConfig, step: steps.Send) -> Iterator[str]:
+    if not run.search:
+        yield "send needs a search step in its script: write ask"
+    elif not isinstance(step.body.get("type"), str):
+        yield 'the body needs a "type"'
+    elif not run.has_own_requests and run.workload in WORKLOADS:
+        try:
+            WORKLOADS[run.workload](Options(("n1",), 1), random.Random(0)).request_for(step.body)
+        except ValueError as error:
+            yield f"{error}: correct the body, or write a rule in place of the workload"
