@@ -18,7 +18,13 @@ an outcome of the strict model is possible here too.
 
 It draws only states that ext4's documentation allows, but not all of them. The journal can commit at any
 moment, so the model assumes a commit wherever it cannot tell. tests/node/edge/keeper/test_real_ext4.py
-compares it with a real ext4.
+compares it with a real ext4, which can also do the following:
+
+- It can commit between emptying a file and writing it, and the fsync of an unchanged file may commit nothing.
+- It can lose an overwrite of data that was written back but never synced, unsynced appends that a truncate
+  has kept, and a hole that fallocate has punched.
+- A lost truncate can leave zeros in the rest of the block that it cut. A lost append within a block can leave
+  zeros where the model leaves a shorter file.
 
 Invariants
 ----------

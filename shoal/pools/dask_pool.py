@@ -41,7 +41,8 @@ def dask_executor(address: str, *, insecure: bool) -> Iterator[Executor | None]:
     try:
         if address.startswith("tls://") and not dask.Security().get_connection_args("client")["ssl_context"]:
             raise Failed(
-                "Dask has no certificates: set distributed.comm.tls (see docs/reference/course/teaching.md)"
+                "Dask has no certificates: set distributed.comm.tls "
+                "(see docs/reference/experiments/search.md)"
             )
         client = dask.Client(address, timeout=CONNECT_S, set_as_default=False)
     except (OSError, ValueError, RuntimeError) as error:

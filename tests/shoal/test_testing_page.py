@@ -1,6 +1,6 @@
-"""docs/reference/experiments/testing.md can be followed: its tests fail and pass where it says so.
+"""The tests of docs/reference/experiments/testing.md and of three examples fail and pass as their pages say.
 
-The page names a file before each block of code. A block is the whole file, or a change of it.
+A page names a file before each block of code. A block is the whole file, or a change of it.
 """
 
 from __future__ import annotations
@@ -40,45 +40,34 @@ def change(folder: Path, changes: tuple[str, str]) -> None:
     (folder / name).write_text(text)
 
 
-def section(title: str) -> str:
-    """The text of the page from this title to the next one."""
-    return re.split(r"^##+ ", PAGE.partition(f"# {title}\n")[2], maxsplit=1, flags=re.MULTILINE)[0]
-
-
 @pytest.mark.long
-def test_the_first_ten_minutes(tmp_path: Path) -> None:
+def test_the_first_test_fails_until_the_server_syncs(tmp_path: Path) -> None:
     tmp_path.chmod(0o755)  # programs are no root users
-    for name, text in FILE.findall(section("Ten minutes with your first server")):
+    for name, text in FILE.findall(PAGE):
         (tmp_path / name).write_text(text)
-    assert "AssertionError: assert '1\\n' != '1\\n'" in run(tmp_path, "0")
+    assert re.search(r"AssertionError: assert .* == '2\\n'", run(tmp_path, "0-9"))
 
-    (remember,) = CHANGES.findall(section("Ten minutes with your first server"))
-    change(tmp_path, remember)
-    assert "1 passed" in run(tmp_path, "0")
-
-    power_fails, sync = CHANGES.findall(section("The machine loses power"))
-    change(tmp_path, power_fails)
-    assert "1 failed" in run(tmp_path, "0-9")
+    (sync,) = CHANGES.findall(PAGE)
     change(tmp_path, sync)
     assert "10 passed" in run(tmp_path, "0-9")
 
 
 @pytest.mark.parametrize(
-    ("title", "example", "found"),
+    ("example", "found"),
     [
-        ("An election", "election", 'printed too often: "leader of term '),
-        ("A web service with retries", "shop", "Left contains one more item"),
-        ("A queue", "jobs", "Extra items in the right set"),
+        ("election", 'printed too often: "leader of term '),
+        ("shop", "Left contains one more item"),
+        ("jobs", "Extra items in the right set"),
     ],
 )
 @pytest.mark.long
-def test_an_example_fails_until_it_is_changed(tmp_path: Path, title: str, example: str, found: str) -> None:
+def test_an_example_fails_until_it_is_changed(tmp_path: Path, example: str, found: str) -> None:
     folder = tmp_path / example
     shutil.copytree(ROOT / "examples" / example, folder)
     failure = run(folder, "0-99")
     assert found in failure
     seed = int(re.findall(r"--shoal-seeds (\d+)$", failure, re.MULTILINE)[0])
 
-    for changes in CHANGES.findall(section(title)):
+    for changes in CHANGES.findall((folder / "README.md").read_text()):
         change(folder, changes)
     assert "1 passed" in run(folder, str(seed))

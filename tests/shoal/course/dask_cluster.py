@@ -1,4 +1,4 @@
-"""A real Dask cluster on loopback, with the certificate that docs/reference/course/teaching.md makes."""
+"""A real Dask cluster on loopback, with the certificate of docs/reference/experiments/search.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,14 @@
-"""Well-known libraries from PyPI, unmodified, in programs as their documentation shows them."""
+"""Well-known libraries from PyPI, unmodified, in programs as their documentation shows them.
+
+No problem was found in pycrdt 0.14.13. pysyncobj 0.3.17 lost no confirmed change, but some seeds show this:
+
+- An operation that fails with LEADER_CHANGED can be committed by the next leader, against the documentation.
+  A retry then applies it twice.
+- `get` reads the member's own copy, so it can be stale. That is by design.
+- A member logs "state machine may have diverged" when it replaces entries with identical ones.
+
+`make explore PROGRAMS=pysyncobj SEEDS=1-1000` lists those seeds. `SEEDS=5 ARGS=--story` prints one run.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +30,7 @@ class Library:
     judge: Callable[[Run], dict[str, str]]
     """Returns what is found, each kind with a sentence."""
     known: tuple[str, ...] = ()
-    """What it does in some seeds. docs/reference/experiments/compose-projects.md explains each."""
+    """What it does in some seeds."""
 
     def play(self, seed: int) -> Run:
         """Play a seed."""
