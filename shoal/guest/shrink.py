@@ -9,12 +9,15 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Generator, Sequence
 
+from msgspec.structs import replace
+
 from shoal.guest.experiment import Experiment
 from shoal.guest.snapshots import SEED_PERIOD
+from shoal.scenario.results.causes import harm_of, suspects_of
 from shoal.scenario.results.result import Result
-from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.model import KillStep, Scenario
 from shoal.scenario.schema.planned import planned_duration_of
-from shoal.search.smaller_scenarios import ScenarioShrinker
+from shoal.search.smaller_scenarios import ScenarioShrinker, drop_faults
 
 SEEDS = 6
 SECONDS_MAX = 600.0
@@ -36,7 +39,27 @@ class GuestScenarioShrinker(ScenarioShrinker):
 
     def __init__(self, experiment: Experiment, result: Result, emit: Callable[[str], None]) -> None:
         super().__init__(result.seed, result.failures[0], emit)
-        self._experiment = experiment
+        self._experiment, self._result = experiment, result
+
+    def _first_guess(self, scenario: Scenario) -> Scenario:
+        """Tie each kill to the crash point that it has reached, and try the known cause alone.
+
+        Otherwise, removing a kill of a sweep would move all later kills to other points.
+        """
+        timeline, harm = list(scenario.timeline), harm_of(self._failure)
+        effects = [effect for fault in suspects_of(self._result) for effect in fault.effects]
+        for effect in effects:
+            step = timeline[effect.step]
+            if isinstance(step, KillStep) and step.point and step.point.sweep:
+                point = effect.point and replace(effect.point, nth=None, sweep=True)
+                timeline[effect.step] = replace(step, point=point)
+        tied = replace(scenario, timeline=tuple(timeline))
+        before_harm = [effect.step for effect in effects if effect.at <= harm.until]
+        for kept in harm.steps, before_harm:
+            candidate = drop_faults(tied, {*self._shrinkable_faults(tied)} - {*kept})
+            if kept and candidate.timeline != scenario.timeline and self._still_fails(candidate):
+                return candidate
+        return scenario
 
     def _budget_s(self) -> float:
         return SECONDS_MAX

@@ -7,7 +7,8 @@ is the candidate.
 
 The candidate may still only have changed the timing, of a fault that was in force or of a race that needs no
 fault. Where the evidence leaves room for that, the failure must also come with the candidate alone, and must
-not come in several runs without faults. Otherwise no fault is named.
+not come in several runs without faults. Otherwise no fault is named. Each run lasts until the time at
+which the harm was first seen, because a program can also fail from age alone.
 """
 
 from __future__ import annotations
@@ -95,6 +96,11 @@ class _CauseSearch:
             return pair, "The failure comes with these two faults, and with neither of them alone"
         if fails_alone:
             return candidate, "The failure comes with this fault alone, and not if the faults stop before it"
+        if self._may_only_reveal(candidate):
+            raise _NotShown(
+                f"It first shows after {candidate}, but does not come with that fault alone. "
+                "To see which faults it needs, try --shrink"
+            )
         return candidate, (
             "The failure does not come if the faults stop before it. Earlier faults may have prepared it"
         )
@@ -127,9 +133,19 @@ class _CauseSearch:
         return self._holds_with([first]) and self._holds_with([second])
 
     def _fails_alone(self, fault: Suspect) -> bool:
-        if not self._fails_with([fault]):
+        return self._fails_with([fault]) and self._is_same_alone(fault)
+
+    def _may_only_reveal(self, fault: Suspect) -> bool:
+        """Return whether a fault that has not failed alone may only bring earlier damage to light."""
+        written_at = self._harm.written_at
+        if written_at is not None and written_at >= fault.began - TOGETHER_S:
+            return False  # the lost write was confirmed as the fault came, or later
+        if any(effect.undone for effect in fault.effects):
             return False
-        # A role or a random crash point can make it another fault.
+        return self._is_same_alone(fault) or not fault.has_hit_the_disk
+
+    def _is_same_alone(self, fault: Suspect) -> bool:
+        """Return whether a fault acts in the same way alone. A role or a crash point can change it."""
         acted = [effect for other in suspects_of(self._run_with([fault], 0)) for effect in other.effects]
         return [effect.what for effect in acted] == [effect.what for effect in fault.effects]
 
@@ -158,5 +174,5 @@ class _CauseSearch:
             kept = {step for fault in faults for step in fault.steps}
             if faults:  # the steps before the first change stay, also if they were refused
                 kept.update(range(min(fault.steps[0] for fault in self._faults if fault not in faults)))
-            self._runs[key] = self._play(FaultSelection.of(kept), seed)
+            self._runs[key] = self._play(FaultSelection.of(kept, self._harm.seen_at), seed)
         return self._runs[key]

@@ -65,7 +65,11 @@ class ScenarioShrinker(BaseShrinker[Scenario, Result]):
         """Return the smallest failing version of the scenario found within the limits on runs and time."""
         scenario = generate_scenario_for_seed(scenario, self.seed)
         self._protect_required_faults(scenario)
-        return self.shrink_failing_case(self._drop_steps_after_failure(scenario))
+        return self.shrink_failing_case(self._drop_steps_after_failure(self._first_guess(scenario)))
+
+    def _first_guess(self, scenario: Scenario) -> Scenario:
+        """Return a failing scenario to begin with."""
+        return scenario
 
     def _budget_s(self) -> float:
         return SECONDS_MAX
@@ -123,7 +127,7 @@ class ScenarioShrinker(BaseShrinker[Scenario, Result]):
         of_file = {scenario.timeline[number].id for number in faults} - random.keys()
         if not (of_file and self._is_unmet_expectation(scenario)):
             return
-        faultless = _drop_faults(scenario, faults)
+        faultless = drop_faults(scenario, faults)
         if next(problems(faultless), None) is None:
             self.runs += 1
             with closing(self._play_candidate(faultless)) as outcomes:
@@ -152,7 +156,7 @@ class ScenarioShrinker(BaseShrinker[Scenario, Result]):
         faults = self._shrinkable_faults(scenario)
 
         def with_only_faults(some: list[int]) -> Scenario:
-            return _drop_faults(scenario, {*faults} - {*some})
+            return drop_faults(scenario, {*faults} - {*some})
 
         kept: list[int]
         if len(faults) > 1 and self._still_fails(with_only_faults([])):
@@ -203,7 +207,7 @@ class ScenarioShrinker(BaseShrinker[Scenario, Result]):
         return scenario
 
 
-def _drop_faults(scenario: Scenario, faults: Collection[int]) -> Scenario:
+def drop_faults(scenario: Scenario, faults: Collection[int]) -> Scenario:
     """Return the scenario without the faults at these timeline indexes, keeping its total duration."""
     return replace(without_faults(scenario, faults), lasts=Seconds(planned_duration_of(scenario)))
 

@@ -41,7 +41,7 @@ class PlantedStore:
             )
             at += lasts + rng.choice((0.1, 0.6, 1.2))
         self.lasts_s, self.by_itself_s = at + LATER_S + 1, rng.uniform(1, at)
-        self.seen_at = math.inf
+        self.seen_at, self.read_s = math.inf, 0.0
 
     def scenario(self):
         workload = {"from": "db", "model": "set", "client": ["client"], "add": "{value}", "read": "read"}
@@ -61,8 +61,11 @@ class PlantedStore:
     async def _serve(self, process):
         now = process.clock.now()
         if now < self.seen_at:  # a new run
-            self.values, self.is_broken = [], False
+            self.values, self.is_broken, self.is_damaged = [], False, False
             self.harm_at = math.inf if self.cause else now + self.by_itself_s
+        elif self.behaviour == "forgets at the next start":
+            self.harm_at = now if self.is_damaged else math.inf
+            self.is_damaged = now - self.seen_at > HARMFUL_S - 0.05
         elif self.cause and now - self.seen_at > HARMFUL_S - 0.05:
             self.harm_at = now + (LATER_S if self.behaviour == "forgets later" else 0)
         process.stdout.write("started\n")
@@ -85,6 +88,7 @@ class PlantedStore:
         while line := (await process.stdin.read_line()).decode().strip():
             await process.clock.sleep(0.005)
             if line == "read":
+                await process.clock.sleep(self.read_s)
                 reply = " ".join(self.values)
             elif self.is_broken:
                 reply = "ERROR read only"

@@ -1,5 +1,7 @@
 """A finding names the fault that did the harm, or none."""
 
+import json
+
 import pytest
 
 from shoal.engines.simulator import SimulatorEngine
@@ -42,6 +44,45 @@ def test_a_loss_that_only_coincides_with_a_kill_is_not_blamed_on_it():
         message = play(parse(store.scenario())).result.verdict.findings[0].sentence
     assert "One run cannot rule out a coincidence" in message
     assert "This failure also comes without any fault" in store.output()
+
+
+def test_a_fault_that_only_reveals_the_damage_is_not_the_cause():
+    store = store_with_three_kills("forgets at the next start")
+    store.cause = [1, 2]
+    output = store.output()
+    assert "does not come with that fault alone" in output
+    assert "The cause" not in output
+
+
+def test_a_fault_that_only_makes_the_run_longer_is_not_the_cause():
+    store = store_with_three_kills("forgets by itself")
+    store.lasts_s, store.by_itself_s = 9, 15
+    store.timeline = [
+        {"at": "1s", "do": "pause", "container": "db", "for": "8s"},
+        {"at": "1s", "do": "wait", "until": "write", "within": "20s"},
+        {"at": "9s", "do": "wait", "until": "write"},
+    ]
+    assert "This failure also comes without any fault" in store.output()
+
+
+@pytest.mark.parametrize(
+    ("keys", "step", "verdict"),
+    [
+        ({}, {"at": "2.3s", "do": "wait", "until": "write", "within": "500ms"}, "undecided"),
+        ({}, {"at": "2.25s", "do": "wait", "until": "write", "within": "500ms"}, "passed"),
+        ({"recovery": "400ms"}, {"at": "2.6s", "do": "pause", "container": "db", "for": "100ms"}, "passed"),
+    ],
+)
+def test_slow_reads_after_a_recovery_do_not_count_against_the_store(keys, step, verdict):
+    store = store_with_three_kills("forgets all")
+    store.clients, store.read_s = 1, 0.9
+    paused = "db" if verdict == "undecided" else "other"  # a write that a pause holds up is not new
+    store.timeline = [{"at": "2s", "do": "pause", "container": paused, "for": "250ms"}, step]
+    scenario = json.loads(store.scenario())
+    scenario["traffic"][0] |= keys
+    with store.installed():
+        result = play(parse(json.dumps(scenario))).result
+    assert result.as_json()["verdict"] == verdict, result.verdict
 
 
 def test_the_first_fault_is_named_although_no_recovery_is_checked_without_it():

@@ -133,13 +133,13 @@ class _VolumeDataLoss:
     def describe(self) -> str:
         """Describe how much of the volume was unsynced at the power failure, and which files lost data."""
         counters, writes = self.counters, counted(self.counters.writes, "write")
-        text = f"had synced all of its {writes} to {self.path}"
+        text = f"had nothing to lose in {self.path}, after {writes}"
         if counters.files or counters.names:
             unsynced = f"{counted(counters.files, 'file')} and {counted(counters.names, 'name')}"
             text = f"had not synced {unsynced} in {self.path}, after {writes}"
             if lost := self.lost_changes():
                 paths = _format_paths(lost.paths, lost.total, len(lost.paths))
-                text += f", and lost changes of {paths or 'none'}"
+                text += f", and lost changes of {paths}" if paths else ", but lost nothing"
                 if lost.needs_strict_model:
                     text += " (only in the strict disk model)"
                 if lost.undone:

@@ -25,6 +25,7 @@ from shoal.scenario.schema.fault_steps import ClockSkewStep
 from shoal.scenario.schema.injections import CLOCK_ADVICE, node_groups_of, skews_only_host_clocks
 from shoal.scenario.schema.model import fault_duration_of
 from shoal.scenario.schema.step import FaultStep
+from shoal.scenario.schema.step_keys import crash_point_of
 from shoal.scenario.worlds.testbed import Testbed
 
 UNREAD_MAX = ENDED_MAX // 4
@@ -159,7 +160,7 @@ def _build_effect(fault: Fault, unit: Unit, matched: int, advice: str) -> FaultE
         unit=unit,
         matched=matched,
         hits=matched,
-        is_at_crash_point=isinstance(fault.step, model.KillStep) and fault.step.point is not None,
+        point=None if fault.why == "refusal" else crash_point_of(fault.step),
         is_over=fault.ended is not None or isinstance(fault.step, model.LifecycleStep),
         idle="" if matched else advice,
         notes=(

@@ -67,6 +67,7 @@ class WaitStepExecutor:
         since = self._testbed.now()
         faults = self._faults.active_faults() if step.until == FAILOVER else ()
         away = {name for fault in faults for name in self._faults.containers_taken_away(fault)}
+        was_in_checkup = self._is_in_checkup()
         try:
             if step.optional and self._stuck_since is not None:  # a dead system costs only one long wait
                 async with asyncio.timeout(POLL_S):
@@ -76,10 +77,24 @@ class WaitStepExecutor:
                 await self._wait_for_write_since(since, away)
         except TimeoutError:
             since = since if self._stuck_since is None else self._stuck_since
-            raise StepFailed(
-                f"no write has been confirmed since {since:.1f} s", FailureFacts("no write")
-            ) from None
+            if not self._has_recorded_write_since(since, away):
+                problem = f"no write has been confirmed since {since:.1f} s"
+                is_unknown = was_in_checkup or self._is_in_checkup()
+                if is_unknown:
+                    problem += ", but Shoal's read after a recovery held up a client: make `within` longer"
+                raise StepFailed(problem, FailureFacts("no write", is_unknown=is_unknown)) from None
         self._stuck_since = None
+
+    def _is_in_checkup(self) -> bool:
+        return any(workload.is_in_checkup for workload in self._traffic.workloads)
+
+    def _has_recorded_write_since(self, since: float, ignored: Collection[str]) -> bool:
+        """Return whether a workload has a new write, even if a checkup has kept it from ending the wait."""
+        return any(
+            write.began >= since and write.container not in ignored
+            for workload in self._traffic.workloads
+            for write in confirmed_writes(workload.recording_so_far.operations)
+        )
 
     async def _wait_for_write_since(self, since: float, ignored: Collection[str] = ()) -> None:
         if self._traffic.workloads:

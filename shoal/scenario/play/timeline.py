@@ -164,7 +164,7 @@ class TimelinePlayer:
         if self._left_out and not any(fault.step.id in self._until for fault in run.faults.faults.values()):
             reason = f"no random fault happened: {self._describe_skipped_late_faults()}"
             run.log.add_outcome(RANDOM_FAULTS_ACT.unchecked(reason))
-        await self._testbed.sleep_until(self._scenario.lasts + self._shift_s)
+        await self._testbed.sleep_until(max(self._scenario.lasts + self._shift_s, self._selection.lasts_s))
         for fault in run.faults.active_faults():
             if model.fault_duration_of(fault.step):
                 await run.faults.wait_until_ended(fault)

@@ -52,9 +52,7 @@ class Suspect:
     @property
     def has_hit_the_disk(self) -> bool:
         """Whether it has interrupted or undone a disk call, or damaged a file."""
-        return any(
-            effect.undone or effect.is_at_crash_point or effect.kind == "damage" for effect in self.effects
-        )
+        return any(effect.undone or effect.point or effect.kind == "damage" for effect in self.effects)
 
     def overlaps(self, harm: Harm) -> bool:
         """Return whether the fault was in force at some time of the harm."""

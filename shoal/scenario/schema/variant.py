@@ -21,12 +21,14 @@ class FaultSelection(Struct, frozen=True):
     """
 
     bits: bytes = b"\xff" * SELECTION_BYTES
+    lasts_s: float = 0.0
+    """The least length of the timeline. Without a fault, the waits for the system end sooner."""
 
     @classmethod
-    def of(cls, steps: Iterable[int]) -> FaultSelection:
+    def of(cls, steps: Iterable[int], lasts_s: float = 0.0) -> FaultSelection:
         """Select the faults at these positions of the timeline."""
         mask = sum(1 << step for step in set(steps) if step < 8 * SELECTION_BYTES)
-        return cls(mask.to_bytes(SELECTION_BYTES, "little"))
+        return cls(mask.to_bytes(SELECTION_BYTES, "little"), float(lasts_s))
 
     def __contains__(self, step: int) -> bool:
         return step >= 8 * SELECTION_BYTES or bool(self.bits[step // 8] >> step % 8 & 1)

@@ -1,11 +1,12 @@
 """Reads a set or a log after each recovery, and works out from all reads when a write was lost.
 
-Such a read is called a checkup. It is no part of the history, and so cannot change the verdict: a workload
-without reads allows replicas to lag.
+Such a read is called a checkup. It is no part of the history, because a workload without reads allows
+replicas to lag. Its client cannot write meanwhile, which must never count against the user's system.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
@@ -28,7 +29,7 @@ class CheckupReader:
     """
 
     def __init__(self, recording: WorkloadRecording, faults: FaultHistory, now: Callable[[], float]) -> None:
-        self._model, self._faults = recording.model, faults
+        self._recording, self._model, self._faults = recording, recording.model, faults
         self._operations = OperationRunner(replace(recording, operations=recording.checkups), now)
         self._asked = dict.fromkeys(recording.spec.source_containers, faults.count_ended_faults())
         """How many faults had ended when each container began its last checkup."""
@@ -42,12 +43,22 @@ class CheckupReader:
         if self._asked[client.container] == ended:
             return False
         self._asked[client.container] = ended
+        if self._would_hide_recovery():
+            return False
         self.in_flight += 1
         try:
             read = await self._operations.send_and_record(client, Request(self._model.read))
         finally:
             self.in_flight -= 1
         return read.outcome == "ok"
+
+    def _would_hide_recovery(self) -> bool:
+        """Return whether reads are so slow that a client might not try to write within `recovery`."""
+        recording = self._recording
+        reads = [read for read in (*recording.operations[:1], *recording.checkups) if read.has_values]
+        # A fault may have held up one of the reads.
+        read_s = min((read.ended - read.began for read in reads[-2:]), default=0.0)
+        return read_s > (recording.spec.recovery or math.inf) / 2
 
 
 def time_of_loss(recording: WorkloadRecording, lost: Sequence[OperationResult], found_at: float) -> Harm:

@@ -83,6 +83,11 @@ class WorkloadRunner:
         """Whether the workload has stopped and completed its final reads."""
         return self._is_over.is_set()
 
+    @property
+    def is_in_checkup(self) -> bool:
+        """Whether a client is busy with a read after a recovery."""
+        return self._checkups.in_flight > 0
+
     def make_name_unique(self, others: Collection[WorkloadRunner]) -> None:
         """Append a number to this workload's name if any of the workloads ``others`` has the same name."""
         if twins := sum(other.spec.name == self.spec.name for other in others):
