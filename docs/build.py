@@ -23,15 +23,18 @@ SECTION = re.compile(r"^## (.+)$|^\| \[(.+?)\]\((.+?)\)", re.MULTILINE)
 
 
 def collect() -> None:
-    """Copies all pages and what they link to."""
+    """Copies the README, the index, and every file to which links lead from there."""
     shutil.rmtree(PAGES, ignore_errors=True)
-    pages = [page for pattern in ("*.md", "docs/**/*.md", "examples/*.md") for page in ROOT.glob(pattern)]
-    linked = {(page.parent / link).resolve() for page in pages for link in LINK.findall(page.read_text())}
-    for file in {*pages, *linked}:
+    waiting, seen = {ROOT / "README.md", ROOT / INDEX}, set()
+    while waiting:
+        seen.add(file := waiting.pop())
+        if not file.is_file():  # Zensical reports what is missing, with its line
+            continue
         copy = PAGES / file.relative_to(ROOT)
         copy.parent.mkdir(parents=True, exist_ok=True)
-        if file.is_file():  # Zensical reports what is missing, with its line
-            shutil.copy(file, copy)
+        shutil.copy(file, copy)
+        if file.suffix == ".md":
+            waiting |= {(file.parent / link).resolve() for link in LINK.findall(file.read_text())} - seen
 
 
 def navigation() -> list[dict[str, object]]:
@@ -43,7 +46,7 @@ def navigation() -> list[dict[str, object]]:
             menu.append({section: (pages := [])})
         else:
             pages.append({title: str((ROOT / "docs" / link).resolve().relative_to(ROOT))})
-    return menu
+    return [entry for entry in menu if all(entry.values())]
 
 
 def main() -> int:

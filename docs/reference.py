@@ -36,7 +36,7 @@ Each entry of `timeline` is a step, such as `{do: heal, at: 5s}`. `do` names its
 FAULTS = """\
 ## Steps for faults
 
-These steps inject the [faults](../cluster/faults.md) of `shoal chaos`. Each of them accepts the following keys:
+These steps inject the [faults](../cluster/faults.md) of `shoal chaos`. Each of them accepts these keys:
 """
 TYPES = {"string": "text", "boolean": "true or false", "integer": "integer", "number": "number"}
 

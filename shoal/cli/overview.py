@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-SUMMARY = "Test what faults do to your Compose application, on emulated Docker hosts."
+SUMMARY = "Run a swarm of emulated Docker hosts, joined by a real overlay network."
 EXAMPLES = (
-    "shoal try -- pytest tests/       find out what breaks ./compose.yaml",
-    "shoal up -d                      start three hosts in the background",
+    "shoal up -d                      run a cluster of three hosts",
     'eval "$(shoal env node-1)"       send docker commands to node-1',
-    "docker network ls",
-    "shoal down                       stop everything",
+    "shoal down                       stop the cluster",
+    "shoal try -- pytest tests/       find out what breaks ./compose.yaml",
+    "shoal lab list                   take or teach a course",
 )
 SECTIONS = {
     "Get started": {

@@ -12,11 +12,9 @@ import click
 import pytest
 
 from shoal.cli.main import shoal
-from tests.checks.markdown import sections
+from tests.checks.markdown import PAGES, ROOT, sections
 from tests.tools.compose import cluster
 
-ROOT = Path(__file__).resolve().parents[2]
-PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/*.md")])
 BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 LINK = re.compile(r"\]\(([^)#:]+)(?:#[^)]*)?\)")
 ANCHOR = re.compile(r"\]\(([^)#:]*)#([^)]*)\)")
@@ -62,11 +60,13 @@ def test_anchors_name_headings(page: Path) -> None:
     assert [f"{file.name}#{anchor}" for file, anchor in links if anchor not in sections(file)] == []
 
 
-@pytest.mark.parametrize(("index", "listed"), [("docs/README.md", "*.md"), ("examples/README.md", "*.yaml")])
+@pytest.mark.parametrize(
+    ("index", "listed"), [("docs/README.md", "**/*.md"), ("examples/README.md", "*.yaml")]
+)
 def test_an_index_lists_every_file_of_its_folder(index: str, listed: str) -> None:
     page = ROOT / index
-    links = {*LINK.findall(page.read_text()), page.name}
-    assert [file.name for file in sorted(page.parent.glob(listed)) if file.name not in links] == []
+    files = {str(file.relative_to(page.parent)) for file in page.parent.glob(listed)}
+    assert files - {*LINK.findall(page.read_text()), page.name} == set()
 
 
 @pytest.mark.parametrize(
@@ -86,10 +86,11 @@ def test_the_readme_launches_the_cluster_as_the_compose_test_does() -> None:
     assert commands == [cluster.UP, cluster.ENTER]
 
 
-def test_the_tables_of_the_engines_are_current() -> None:
-    engines = runpy.run_path(str(ROOT / "docs/engines.py"))
-    page = engines["PAGE"].read_text()
-    assert page == engines["with_current_tables"](page), "renew them: python docs/engines.py"
+@pytest.mark.parametrize("script", ["docs/engines.py", "docs/commands.py"])
+def test_generated_tables_are_current(script: str) -> None:
+    generator = runpy.run_path(str(ROOT / script))
+    page = generator["PAGE"].read_text()
+    assert page == generator["with_current_tables"](page), f"renew them: python {script}"
 
 
 def test_the_reference_of_scenario_files_is_current() -> None:

@@ -34,7 +34,9 @@ SEEDS_PLAYED = 2
 PAGE_S = 240.0
 TOUR = "shoal demo --step"
 COLUMNS, ROWS = 80, 24
-README = "README.md docs/reference/cluster/services.md#update-without-losing-a-request docs/reference/course/teaching.md#grade-a-class"
+TEACHING = "docs/reference/course/teaching.md"
+SERVICES = "docs/reference/cluster/services.md"
+README = f"README.md {SERVICES}#update-without-losing-a-request {TEACHING}#grade-a-class"
 FIRST_STEPS = (TOUR, README)
 """They must work for an ordinary user, with only the README's packages."""
 ALONE = ("bash", "-ec") if os.geteuid() else ("unshare", "--net", "bash", "-ec")
@@ -64,9 +66,15 @@ SEEN = {
         "\n0 requests lost",
         "0 of 1 submissions have all 5 points",
     ),
-    "docs/reference/experiments/simulation.md": ("2 packets received", "10.0 ", "No fault is active", "old again", "node-1  web"),
+    "docs/reference/experiments/simulation.md": (
+        "2 packets received",
+        "10.0 ",
+        "No fault is active",
+        "old again",
+        "node-1  web",
+    ),
     "docs/reference/course/labs.md": ("# Lab 1: Pieces", "Pieces: 0 of 4 points", "The facts are in"),
-    "docs/reference/course/teaching.md#submissions docs/reference/course/teaching.md#gradescope docs/reference/course/teaching.md#write-a-lab": (
+    f"{TEACHING}#submissions {TEACHING}#gradescope {TEACHING}#write-a-lab": (
         "0 of 1 submissions have all 4 points",
         "Upload autograder.zip",
         "get their grades with 2 of 2 seeds",
@@ -75,7 +83,9 @@ SEEN = {
     "docs/guides/run-a-cluster.md": (
         "Address: 10.0.1.2",
         "02:42:0a:00:01:02   node-1",
-        "Server address: 172.17.0.",
+        "hello from node-2",
+        "GET / HTTP",
+        "hello from node-2",
         "2 packets received",
         "node-3 is cut off, as expected",
         "underlay_fault",
@@ -84,9 +94,14 @@ SEEN = {
         "NXDOMAIN",
         "the name is gone",
         "1 packets received",
-        "blocked-data-port",
     ),
-    "docs/reference/cluster/services.md#form-a-swarm-by-hand": (
+    "docs/guides/take-or-teach-a-course.md": (
+        "# Lab 9: Unique ids",
+        "What does a node know",
+        "0 of 1 submissions have all 5 points",
+        "# Lab 1: Pieces",
+    ),
+    f"{SERVICES}#form-a-swarm-by-hand": (
         "&& docker swarm init\n",
         "Swarm initialized: current node",
         "This node joined a swarm as a worker.",
@@ -99,7 +114,7 @@ SEEN = {
         "as expected",
         "Leader",
     ),
-    "docs/reference/cluster/services.md#run-a-service": (
+    f"{SERVICES}#run-a-service": (
         "web.3",
         "web scaled to 5",
         "rollback: manually requested rollback",
@@ -109,7 +124,7 @@ SEEN = {
         "CONNECTIONS",
         '"NanoCPUs":4000000000',
     ),
-    "docs/reference/cluster/services.md#stacks": (
+    f"{SERVICES}#stacks": (
         "Creating service shop_web",
         "swordfish",
         "Removing network shop_front",

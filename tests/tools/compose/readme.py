@@ -21,9 +21,9 @@ FUSE_DEVICE = os.makedev(10, 229)
 EXPORT = 'export PATH="$PWD/.venv/bin:$PATH"\n'
 
 
-def _typed(*words: str) -> str:
-    """The README's blocks that have these words, for a shell that goes on after a failure."""
-    return f"set +e\n{EXPORT}{''.join(block_of('README.md', each) for each in words)}echo code $?"
+def _typed(*words: str, page: str = "README.md") -> str:
+    """The blocks of a page that have these words, for a shell that goes on after a failure."""
+    return f"set +e\n{EXPORT}{''.join(block_of(page, each) for each in words)}echo code $?"
 
 
 def runs_a_cluster(console: Console) -> str:
@@ -65,7 +65,8 @@ def replays_a_saved_image(console: Console) -> str:
             "myapp:dev", ETCD_IMAGE
         )
     )
-    console.shows(_typed("serializable.yaml"), "FAILED: Serializable reads .*guest kernel", "code 1")
+    replay = _typed("serializable.yaml", page="docs/guides/find-what-breaks.md")
+    console.shows(replay, "FAILED: Serializable reads .*guest kernel", "code 1")
     console.shows(
         "! shoal play examples/gallery/etcd/serializable.yaml", "FAILED: Serializable", "nobody wrote"
     )
@@ -73,7 +74,7 @@ def replays_a_saved_image(console: Console) -> str:
 
 
 def starts_labs(console: Console) -> str:
-    console.shows(_typed("shoal lab start"), r": 0 of \d points")
+    console.shows(_typed("shoal lab start", "shoal lab check"), r": 0 of \d points")
     for options in ("", "--live"):
         console.shows(f"shoal lab start 1 --as student {options}", '"shoal down && shoal up -d" returns')
         console.shows("cd lab-01-pieces; ! shoal lab check", r": 0 of \d points")
