@@ -51,7 +51,8 @@ class GuestScenarioShrinker(ScenarioShrinker):
         for effect in effects:
             step = timeline[effect.step]
             if isinstance(step, KillStep) and step.point and step.point.sweep:
-                point = effect.point and replace(effect.point, nth=None, sweep=True)
+                hit = effect.point
+                point = replace(step.point, when=hit.when, call=hit.call, file=hit.file) if hit else None
                 timeline[effect.step] = replace(step, point=point)
         tied = replace(scenario, timeline=tuple(timeline))
         before_harm = [effect.step for effect in effects if effect.at <= harm.until]

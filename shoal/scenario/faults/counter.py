@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from shoal.node.chaos.kinds import OWN_PLANES, Plane
 from shoal.node.chaos.table import ENDED_MAX, FaultCount
+from shoal.node.model.crash_points import CrashPointSpec
 from shoal.scenario.compose.replicas import unaffected_replica_notes
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import Fault, FaultHistory, FaultOnNode
@@ -149,6 +150,7 @@ class FaultEffectCounter:
 
 def _build_effect(fault: Fault, unit: Unit, matched: int, advice: str) -> FaultEffect:
     early = {"heal": "healed early", "step": "a step ended it early"}.get(fault.why or "")
+    point = None if fault.why == "refusal" else crash_point_of(fault.step)
     return FaultEffect(
         step=fault.number,
         what=describe_step(fault.step),
@@ -160,7 +162,7 @@ def _build_effect(fault: Fault, unit: Unit, matched: int, advice: str) -> FaultE
         unit=unit,
         matched=matched,
         hits=matched,
-        point=None if fault.why == "refusal" else crash_point_of(fault.step),
+        point=CrashPointSpec(point.when, point.call, point.file, point.nth) if point else None,
         is_over=fault.ended is not None or isinstance(fault.step, model.LifecycleStep),
         idle="" if matched else advice,
         notes=(

@@ -12,7 +12,7 @@ from typing import Literal, TypeAlias
 import msgspec
 
 from shoal.judge.values import counted as counted
-from shoal.scenario.schema.crash_point import CrashPoint
+from shoal.node.model.crash_points import CrashPointSpec
 
 LINES_MAX = 40
 """How many faults a summary lists."""
@@ -61,7 +61,7 @@ class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
     """A message about targets that it cannot affect in this world."""
     notes: tuple[str, ...] = ()
     """Notes on the fault's effect, such as where it did less than its description says."""
-    point: CrashPoint | None = None
+    point: CrashPointSpec | None = None
     """For a kill: the crash point at which it came."""
     undone: str = ""
     """For a power failure: a sentence on the calls that it undid."""
