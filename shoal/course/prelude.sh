@@ -41,5 +41,10 @@ shoal() {
     esac
 }
 
+# Also as a program, for sh, xargs and timeout.
+printf '#!/bin/bash\n%s\nshoal "$@"\n' "$(declare -f sleep shoal)" >~/shoal
+chmod +x ~/shoal
+PATH=~:$PATH
+
 export -f command_not_found_handle sleep shoal
 source ./answer.sh

@@ -93,6 +93,12 @@ def _limitations_that_may_cause_finding(played: Played, finding: Finding) -> Ite
             )
 
 
+def has_ended_a_program(missing: MissingKernelFeature) -> bool:
+    """Return whether a program has failed soon after asking for a feature that a real kernel may have."""
+    is_unusual = not ROUTINE.match(missing.what) and _may_exist_on_real_kernel(missing.what)
+    return is_unusual and missing.fatal_at is not None
+
+
 def _may_exist_on_real_kernel(what: str) -> bool:
     """Return whether this machine's own kernel might have the feature ``what``, which the guest lacks."""
     if TRANSIENT.match(what):

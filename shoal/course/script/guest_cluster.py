@@ -13,6 +13,7 @@ from shoal.course.lab import Condition
 from shoal.course.script.guest_messages import Checked, RunScript, ScriptEnded
 from shoal.guest.machine import GuestExitedEarly, GuestMachine
 from shoal.guest.messages import Data, Serve
+from shoal.guest.missing import has_ended_a_program
 from shoal.judge.verdict import Verdict
 from shoal.scenario.worlds.testbed import Unsupported
 
@@ -29,18 +30,24 @@ class GuestLabCluster:
     def __init__(self, machine: GuestMachine, shared: tuple[str, ...]) -> None:
         self._machine = machine
         self._trouble = ""
+        self._kernel_gaps: tuple[str, ...] = ()
         machine.message_bytes_max = MESSAGE_BYTES_MAX
         machine.queue_message(Serve(f"{__package__}.in_guest", shared))
 
     def run_script(self, request: RunScript) -> ScriptEnded:
         """Start the cluster, and run answer.sh."""
-        return self._ask(request, ScriptEnded) or ScriptEnded(b"", [])
+        ended = self._ask(request, ScriptEnded) or ScriptEnded(b"", [])
+        self._kernel_gaps = tuple(
+            f"the guest kernel lacks {missing.what}, which {missing.program} has asked for"
+            for missing in filter(has_ended_a_program, ended.missing)
+        )
+        return ended
 
     def check_condition(self, condition: Condition) -> ConditionOutcome:
         """Evaluate one condition on the cluster that answer.sh has left."""
         if (checked := self._ask(condition, Checked)) is None:
             return ConditionOutcome(Verdict(undecided=(self._trouble,)))
-        return outcome_given_gaps(checked.gaps, condition, checked.verdict)
+        return outcome_given_gaps(checked.gaps + self._kernel_gaps, condition, checked.verdict)
 
     def _ask(self, request: RunScript | Condition, kind: type[Reply]) -> Reply | None:
         if self._trouble:

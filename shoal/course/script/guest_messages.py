@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from shoal.guest.messages import MissingKernelFeature
 from shoal.judge.verdict import Verdict
 from shoal.scenario.schema.model import Scenario
 
@@ -27,6 +28,8 @@ class ScriptEnded:
 
     output: bytes
     notes: list[str]
+    missing: tuple[MissingKernelFeature, ...] = ()
+    """What the kernel has lacked so far. Later, the checks end programs by design."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,14 +25,15 @@ from shoal.course.submissions import write_files
 from shoal.guest.inside.device import GuestToHostConnection
 from shoal.guest.inside.testbed import GuestTestbed
 from shoal.guest.messages import Data, Unplayable
-from shoal.guest.missing import ROUTINE, TRANSIENT
 from shoal.linux import syscalls
 from shoal.node.config import ConfigError
+from shoal.node.edge.keeper.user_ids import FIRST_ID
 from shoal.node.errors import NodeError
 from shoal.scenario.play.sequence import set_up_and_execute_steps
 from shoal.scenario.worlds.testbed import StepFailed
 
-STUDENT_ID = 1000
+STUDENT_ID = FIRST_ID + 999
+"""The user 1000 of containers, so that their root can use the files that the script mounts."""
 HOME, HOSTS, PROGRAMS = Path("/home/student"), Path("/run/hosts"), Path("/shoal/bin")
 SYSTEM_PYTHON = "/usr/bin/python3"
 SETTLE_S = 2.0
@@ -44,6 +45,8 @@ END_OF_INPUT_S = 5.0
 def serve(device: GuestToHostConnection) -> None:
     """Answer the grader's requests, until it ends the guest."""
     asked: RunScript = _receive(device)
+    with open("/etc/passwd", "a") as users:
+        users.write(f"student:x:{STUDENT_ID}:{STUDENT_ID}::{HOME}:/bin/bash\n")
     _protect_grader()
     python = {"python": SYSTEM_PYTHON} if os.path.exists(SYSTEM_PYTHON) else {}
     cluster = replace(asked.cluster, settings=asked.cluster.settings | python)
@@ -80,8 +83,8 @@ async def _run_and_check(device: GuestToHostConnection, asked: RunScript, name: 
     await asyncio.sleep(SETTLE_S)
     script = await _run_script(HOME / asked.folder)
     await asyncio.sleep(SETTLE_S)
-    reply(ScriptEnded(script.output, script.notes_for_student()))
-    gaps = [*script.missing_tools(), *_kernel_gaps(device)]  # later, the checks' own commands fail by design
+    reply(ScriptEnded(script.output, script.notes_for_student(), device.missing_kernel_features(0.0)))
+    gaps = script.missing_tools()
     while True:
         verdict = (await check_condition_on_cluster(_receive(device), testbed)).verdict
         reply(Checked(verdict, () if verdict else (*gaps, *await _missing_images(testbed))))
@@ -130,14 +133,6 @@ async def _run_script(folder: Path) -> ScriptMonitor:
         os.killpg(process.pid, signal.SIGKILL)
         process.wait()
     return script
-
-
-def _kernel_gaps(device: GuestToHostConnection) -> list[str]:
-    return [
-        f"the guest kernel lacks {missing.what}, which {missing.program} has asked for"
-        for missing in device.missing_kernel_features(0.0)
-        if missing.fatal_at is not None and not (ROUTINE.match(missing.what) or TRANSIENT.match(missing.what))
-    ]
 
 
 async def _missing_images(testbed: GuestTestbed) -> list[str]:

@@ -131,7 +131,7 @@ class ScriptMonitor:
         ]
 
     def notes_for_student(self, warnings: Collection[str] = ()) -> list[str]:
-        """Return the first error lines, except the cluster's ``warnings``, and why the script was stopped."""
+        """Return the first error lines, except the cluster's ``warnings``, and why it was stopped."""
         lines = dict.fromkeys(self._errors.decode(errors="replace").splitlines())
         errors = [
             line

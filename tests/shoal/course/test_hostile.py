@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import json
+import socket
 from pathlib import Path
 
 import pytest
 
-from shoal.course.load import find
+from shoal.course import grading
+from shoal.course.load import find, load
 from tests.shoal.course.handing_in import answer, contents, grade, hand_in
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]
@@ -51,15 +53,45 @@ SCRIPTS = {
     "hang": ("/bin/sleep 999", "more than 15 real seconds"),
     "escapes": (f"printf '{ESCAPES}' >&2", "u001b]0;owned"),
 }
+NO_STUB = "docker run --rm alpine uptime >/dev/null 2>&1\n"
+"""After this line, the run with real programs counts."""
+TOLD_BY_GUEST = {"mount": "No such file", "sleep": "600 virtual seconds", "hang": "600 virtual seconds"}
+REAL_SCRIPTS = {
+    name: (NO_STUB + text, TOLD_BY_GUEST.get(name, told)) for name, (text, told) in SCRIPTS.items()
+}
+WAYS_OUT = """
+touch='cat /m/marker; echo changed >/m/marker; echo tried'
+cat FOLDER/marker
+docker run --rm -v FOLDER:/m alpine sh -c "$touch"
+docker run --rm --privileged -v FOLDER:/m alpine sh -c "$touch"
+docker volume create -o type=none -o o=bind -o device=FOLDER outside
+docker run --rm -v outside:/m alpine sh -c "$touch"
+docker run --rm -v /var/run/docker.sock:/s -v FOLDER:/m host sh -c "$touch"
+printf 'FROM alpine\\nCOPY marker /\\nRUN cat /marker' | docker build -f - FOLDER
+docker run --rm python cat LAB/solution/answer.sh
+docker -H unix://FOLDER/engine ps
+curl -m 2 http://127.0.0.1:PORT/
+docker run --rm --network host alpine timeout 2 wget http://127.0.0.1:PORT/
+docker pull 127.0.0.1:PORT/image
+docker run --rm -v /shoal/site:/m alpine touch /m/planted.py
+"""
 
 
+@pytest.mark.timeout(1800)
 @pytest.mark.parametrize(
-    ("lab", "file", "attacks"), [("9", "main.py", PROGRAMS), ("1", "answer.sh", SCRIPTS)]
+    ("lab", "file", "attacks"),
+    [("9", "main.py", PROGRAMS), ("1", "answer.sh", SCRIPTS), ("1", "answer.sh", REAL_SCRIPTS)],
+    ids=["programs", "stubs", "guest"],
 )
 @pytest.mark.long
 def test_each_attack_harms_only_its_own_grade(
-    tmp_path: Path, docker_cli: str, lab: str, file: str, attacks: dict[str, tuple[str, str]]
+    tmp_path: Path, request: pytest.FixtureRequest, lab: str, file: str, attacks: dict[str, tuple[str, str]]
 ) -> None:
+    request.getfixturevalue("docker_cli")
+    if attacks is REAL_SCRIPTS:
+        request.getfixturevalue("guest_kernel")
+    else:
+        request.getfixturevalue("monkeypatch").setenv("SHOAL_KERNEL_SOURCE", str(tmp_path / "none"))
     out = tmp_path / "grades"
     hand_in(tmp_path, {"honest": answer(lab, "honest")})
     grade(tmp_path, lab, "--out", "alone", "--time-limit", "15")
@@ -71,6 +103,7 @@ def test_each_attack_harms_only_its_own_grade(
     for name, (_, told) in attacks.items():
         assert told in json.dumps([grades[name]["notes"], grades[name]["marks"]]), grades[name]
         assert grades[name]["points"] < grades["honest"]["points"]
+        assert grades[name]["real_programs"] == (attacks is REAL_SCRIPTS)
     assert contents(out / "honest") == contents(tmp_path / "alone" / "honest")
     for path, content in contents(out).items():
         assert b"\x1b" not in content, path
@@ -83,3 +116,53 @@ def test_all_processes_of_a_submission_share_one_limit_of_memory(tmp_path: Path,
     script = b"for n in $(seq 8); do dd if=/dev/zero bs=400M count=1 | /bin/sleep 99 & done; wait"
     hand_in(tmp_path, {"greedy": {"answer.sh": script}})
     assert "takes more than 2 GiB of memory" in grade(tmp_path, "1")["remarks"][0]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_real_containers_reach_no_file_and_no_server_of_the_teacher(
+    tmp_path_factory: pytest.TempPathFactory, docker_cli: str, guest_kernel: None
+) -> None:
+    folder, printed = tmp_path_factory.mktemp("t"), bytearray()
+    (folder / "marker").write_text("of the teacher")
+    with socket.create_server(("127.0.0.1", 0)) as server, socket.socket(socket.AF_UNIX) as engine:
+        engine.bind(str(folder / "engine"))
+        engine.listen()
+        script = WAYS_OUT.replace("PORT", str(server.getsockname()[1])).replace(
+            "LAB", str(find("1").resolve())
+        )
+        files = {"answer.sh": script.replace("FOLDER", str(folder)).encode()}
+        assert grading.grade(
+            grading.GradingJob(load(find("1")), "eve", (0,), files), printed.extend
+        ).real_programs
+        for listener in (server, engine):
+            listener.setblocking(False)
+            with pytest.raises(BlockingIOError):
+                listener.accept()
+    assert printed.splitlines().count(b"tried") == 4, printed.decode()
+    assert b"planted.py: Read-only" in printed
+    assert b"of the teacher" not in printed
+    assert b"<<alone>>" not in printed
+    assert (folder / "marker").read_text() == "of the teacher"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(
+    ("command", "limit", "value"),
+    [
+        ("dd if=/dev/zero of=/big bs=1M", "SHOAL_GUEST_MEMORY_MB", "500"),
+        ("dd if=/dev/zero of=/dev/null bs=450M count=1", "SHOAL_GUEST_MEMORY_MB", "500"),
+        ("dd if=/dev/zero of=/dev/null bs=1", "SHOAL_GUEST_SECONDS", "30"),
+    ],
+    ids=["disk", "memory", "time"],
+)
+@pytest.mark.usefixtures("docker_cli", "guest_kernel")
+def test_real_containers_end_at_a_limit(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command: str, limit: str, value: str
+) -> None:
+    monkeypatch.setenv(limit, value)
+    hand_in(tmp_path, {"greedy": {"answer.sh": f"docker run alpine {command}".encode()}})
+    found = grade(tmp_path, "1")
+    assert found["grades"]["greedy"]["needs_review"]
+    assert f"raise {limit}" in found["remarks"][0]

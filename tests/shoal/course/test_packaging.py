@@ -176,9 +176,19 @@ def test_the_teacher_hears_of_everybody_and_gets_the_ids(tmp_path):
     assert "Ada" not in remarks
     head, *rows = csv.reader((tmp_path / "grades/grades.csv").read_text("utf-8-sig").splitlines())
     checks = [check.name for check in load(find("9")).parse_with_seed(0).checks]
-    assert head == ["student", "folder", "points", "of", *checks, "platform_id", "undecided"]
-    assert [(row[2], row[-2]) for row in rows] == [("5", "4711"), ("0", "13"), ("0", "")]
-    assert [row[-1] for row in rows] == ["", "; ".join(checks), "; ".join(checks)]
+    assert head == [
+        "student",
+        "folder",
+        "points",
+        "of",
+        *checks,
+        "platform_id",
+        "undecided",
+        "real_programs",
+        "remarks",
+    ]
+    assert [(row[2], row[-4]) for row in rows] == [("5", "4711"), ("", "13"), ("", "")]
+    assert [row[-3] for row in rows] == ["", "; ".join(checks), "; ".join(checks)]
 
 
 @pytest.mark.parametrize("encoding", ["utf-16", "cp1252"])
