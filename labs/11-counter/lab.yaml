@@ -120,8 +120,8 @@ checks:
     after: [A bad network]
     conditions:
       - {run: crash, hint: An addition is not saved before its answer.}
-      - {run: search-crashes, hint: "A node answers first, and saves afterwards."}
       - {run: restart, hint: "A node does not get back what the others have added, or does not go on with its own count."}
       - {run: one-restart, hint: "The others still know a node's old state, and take it for newer than the state after the restart."}
-      - {run: crashes, hint: &unsaved A node tells or confirms something that it has not saved.}
+      - {run: search-crashes, hint: &unsaved A node tells or confirms something that it has not saved.}
+      - {run: crashes, hint: *unsaved}
       - {run: rare-requests, hint: *unsaved}

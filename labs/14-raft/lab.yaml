@@ -1005,7 +1005,7 @@ runs:
       - {do: send, nodes: [leader], body: *change, within: 0.3s}
       - *cut
       - {do: pause, nodes: [b, c]}
-      - {do: wait, for: 1.5s}
+      - {do: wait, for: 3s}
       - {do: search, faults: [hold, repeat], schedules: 24, for: 25ms}
       - *heal
       - {do: wait, for: 0.5s}

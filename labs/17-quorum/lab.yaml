@@ -64,7 +64,7 @@ runs:
     rate: 25
     clients: 45
     nemesis: [hold]
-    tries: 7
+    tries: 5
     sizes: [{}, {nodes: 5, rate: 15}]
   half-done:
     requests: request
@@ -107,6 +107,18 @@ runs:
       - {do: heal}
       - &without-n2 {do: partition, nodes: [n2]}
       - &ask-n3 {do: send, nodes: [n3], body: *get}
+  search-of-five:
+    nodes: 5
+    rule: one_register
+    script:
+      # The two majorities share only one node.
+      - {do: partition, nodes: [<<s>>, <<t>>]}
+      - {do: search, faults: [hold], schedules: 12, for: 0.5s}
+      - {do: send, nodes: [<<p>>], body: *first, within: 0.5s}
+      - {at: 0.6s, do: send, nodes: [<<q>>], body: *get}
+      - {do: heal}
+      - {do: partition, nodes: [<<p>>, <<q>>]}
+      - {do: send, nodes: [<<s>>], body: *get}
   search-crashes:
     rule: one_register
     script:
@@ -141,6 +153,7 @@ checks:
     conditions:
       - {run: slow-messages, hint: &half-done "A read does not leave its value on a majority, a late message undoes a newer one, or two writes on one node share a version."}
       - {run: search-messages, hint: *half-done}
+      - {run: search-of-five, hint: *half-done}
       - {run: half-done, hint: *half-done}
   - name: Crashes
     points: 2

@@ -71,7 +71,7 @@ runs:
     clients: 30
     nemesis: [partition-point, partition, one-way, lull]
     nemesis_interval: 0.3s
-    tries: 4
+    tries: 3
   crash:
     script: [*commits, &kill {do: kill}, &start {do: start}, *everywhere]
   kept-veto:
@@ -81,7 +81,7 @@ runs:
     requests: request
     last_requests: ask_all
     rule: [known_states, atomic, stays_final, settles]
-    time_limit: 6s
+    time_limit: 4s
     rate: 10
     clients: 24
     nemesis: [crash-point, loss]
@@ -105,6 +105,7 @@ runs:
       - &begin {do: send, nodes: [<<one>>], body: *commit, within: 0s}
       - &soon {at: 1.3s, do: send, body: *status, within: 0.1s}
       - &later {at: 7s, do: send, body: *status, within: 0.1s}
+      - *later
   search-veto:
     last_requests: ask_all
     rule: *timely

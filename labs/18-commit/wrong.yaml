@@ -17,7 +17,7 @@ no timeout:
 a late prepare undoes a decision:
   replace: [['    enter(message["txn"], "prepared")', "    if states.get(message[\"txn\"]) == \"committed\":\n        del states[message[\"txn\"]]\n    enter(message[\"txn\"], \"prepared\")"]]
   loses: [A bad network]
-  says: from then on
+  says: are final
 a prepared node gives up:
   replace: [['    enter(message["txn"], "prepared")', "    enter(message[\"txn\"], \"prepared\")\n    node.after(60, lambda: enter(message[\"txn\"], \"aborted\"))"]]
   loses: [A bad network]

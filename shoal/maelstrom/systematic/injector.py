@@ -50,7 +50,6 @@ class _Hold:
 class _Repetition:
     message: Message
     source: str
-    copies: int = 0
     followed: set[str] = field(default_factory=set)
     """The messages after which a copy has arrived. It is empty until the original arrives."""
 
@@ -118,7 +117,7 @@ class ScheduleInjector:
         if source != target and {source, target} <= nodes and {source, target} & self._cut:
             return True
         key = source, target, str(message.body.get("type"))[:SHOWN_CHARACTERS]
-        if hold := self._holds.get(key):
+        if (hold := self._holds.get(key)) and self._message_kinds(source, target):
             hold.messages.append(message)
             if len(hold.messages) >= HELD_MAX:
                 self._release(key)
@@ -196,24 +195,19 @@ class ScheduleInjector:
             self._deliver_soon(message, source)
 
     def _on_delivery(self, message: Message) -> None:
-        """Put a copy of a repeated message after each new sort of message, and before each request.
+        """Put a copy of a repeated message after each new sort of message, and after each request.
 
-        So one schedule tries many moments, and a client sees the damage before the node can repair it.
+        So one schedule tries many moments, and two requests in a row show what a copy has changed.
         """
         if self._crash is None:
             return
         shape = _shape_of(message)
-        sort = f"{message.src} {shape}"
+        sort = str(message.id) if is_client(message.src) else f"{message.src} {shape}"
         for number, repetition in self._repetitions.items():
-            is_active = (repetition.followed or number == message.id) and repetition.copies < COPIES_MAX
-            if not is_active or repetition.message.dest != message.dest:
-                continue
-            if is_client(message.src) and message.id not in self._repetitions:
-                repetition.copies += 1
-                self._network.deliver(repetition.message, repetition.source)
-            elif sort not in repetition.followed:
-                repetition.copies += 1
-                repetition.followed.add(sort)
+            followed = repetition.followed
+            is_active = (followed or number == message.id) and len(followed) < COPIES_MAX
+            if is_active and repetition.message.dest == message.dest and sort not in followed:
+                followed.add(sort)
                 self._deliver_soon(repetition.message, repetition.source)
         self._received[message.dest] = self._clock.now(), shape
 

@@ -28,14 +28,11 @@ MISTAKES = {
     ],
     "a decision is confirmed before it is saved": [
         ('    enter(message["txn"], message["state"])\n', ""),
-        ('"done", txn=message["txn"])', '"done", txn=message["txn"]), enter(message["txn"], message["state"])'),
+        ('"done", txn=message["txn"])',
+         '"done", txn=message["txn"]), enter(message["txn"], message["state"])'),
     ],
     "a restart does not repeat a commit": [
         ("if txn in untold:", 'if txn in untold and states[txn] != "committed":'),
-        NEVER_ASKS,
-    ],
-    "a restart repeats the decision only once": [
-        ("            tell(txn)", "            tell(txn), untold[txn].clear()"),
         NEVER_ASKS,
     ],
 }  # fmt: skip

@@ -50,7 +50,7 @@ MISTAKES = {
     ),
     "majorities of five that share one node": (
         "17",
-        "slow-messages",
+        "search-of-five",
         [
             (
                 '        ask_majority("put"',
@@ -84,8 +84,6 @@ MISTAKES = {
         "must carry out requests again(?s:.*)confirms none of 3 add requests",
     ),
 }
-OTHER_SEEDS = {"majorities of five that share one node": 1}
-"""Seed 0 misses this mistake, as about one seed in four does."""
 
 
 @pytest.mark.long
@@ -94,7 +92,7 @@ def test_the_adversary_finds_the_mistake(name, tmp_path):
     lab, run, changes, reason = MISTAKES[name]
     config = load(find(lab)).parse_with_seed(0).runs[run]
     assert config.search or not config.script
-    mark = mark_in(run, lab, changes, tmp_path, OTHER_SEEDS.get(name, 0))
+    mark = mark_in(run, lab, changes, tmp_path)
     assert mark.state == "failed"
     assert re.search(reason, mark.student_feedback())
 

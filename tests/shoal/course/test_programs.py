@@ -101,7 +101,8 @@ def test_no_victim_key_or_value_is_the_same_for_all_seeds(folder: Path) -> None:
     def constants(seed: int) -> set[str]:
         found = set()
         for name, run in load(folder).parse_with_seed(seed).runs.items():
-            for number, step in enumerate(run.script):
+            # A search expects no certain answers, so a program gains nothing from knowing its requests.
+            for number, step in enumerate(() if run.search else run.script):
                 nodes = sorted(node for node in getattr(step, "nodes", ()) if node[1:].isdigit())
                 chosen = [nodes] if nodes else []
                 fields = getattr(step, "body", {}) | getattr(step, "answer", {})
