@@ -9,6 +9,7 @@ from urllib.parse import quote
 
 from msgspec.structs import asdict, replace
 
+from shoal.advice.suggestions import suggested_command
 from shoal.cluster.simulated.recording import InitialState
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict, format_value, satisfies_condition
 from shoal.course.lab import Condition, DockerInspectFieldSelector, Lab
@@ -24,7 +25,6 @@ from shoal.scenario.worlds.testbed import Testbed
 from shoal.simulator.stub_gaps import REMEDY
 
 VALUE_CHARACTERS_MAX = 200
-LAB_REMEDY = " The grader runs answer.sh with real programs if this machine allows it, as does shoal lab run."
 STACK_LABEL = "com.docker.stack.namespace"
 
 
@@ -54,7 +54,8 @@ async def check_condition_on_cluster(condition: Condition, testbed: Testbed) -> 
     gaps = tuple(testbed.limitation_messages()) if testbed.world == "simulated" else ()
     if reasons := tuple(reason for reason in (*bugs, *crashes.undecided) if reason not in gaps):
         return ConditionOutcome(Verdict(undecided=reasons))
-    return outcome_given_gaps(gaps, condition, verdict, LAB_REMEDY)
+    remedy = f' "{suggested_command("lab run")}" decides this with real programs, where they can run.'
+    return outcome_given_gaps(gaps, condition, verdict, remedy)
 
 
 def describe_missing_image(image: str) -> str:

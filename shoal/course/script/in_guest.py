@@ -13,10 +13,11 @@ from typing import Any
 from urllib.parse import quote
 
 import msgspec
-from msgspec.structs import replace
 
+from shoal.cluster import lifecycle
+from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.record import ClusterError
-from shoal.cluster.testbed.temporary import temporary_cluster
+from shoal.cluster.testbed.temporary import IDLE_PAUSE_S
 from shoal.course.cluster_checks import check_condition_on_cluster, describe_missing_image
 from shoal.course.script import shell
 from shoal.course.script.guest_messages import Checked, RunScript, ScriptEnded
@@ -49,10 +50,12 @@ def serve(device: GuestToHostConnection) -> None:
         users.write(f"student:x:{STUDENT_ID}:{STUDENT_ID}::{HOME}:/bin/bash\n")
     _protect_grader()
     python = {"python": SYSTEM_PYTHON} if os.path.exists(SYSTEM_PYTHON) else {}
-    cluster = replace(asked.cluster, settings=asked.cluster.settings | python)
+    settings = {"idle_pause_s": str(IDLE_PAUSE_S)} | asked.cluster.settings | python
+    # Ports are published at the same addresses as on the student's own cluster.
+    options = ClusterOptions("default", asked.cluster.nodes, settings=settings, block=0, broker="")
     try:
-        with temporary_cluster(cluster, lambda _: None, saves_cpu=True) as name:
-            asyncio.run(_run_and_check(device, asked, name))
+        lifecycle.start(options, lambda _: None)
+        asyncio.run(_run_and_check(device, asked, options.name))
     except (StepFailed, ClusterError, ConfigError, NodeError) as error:
         device.send(Unplayable(f"the lab's cluster has failed: {error}"))
 

@@ -72,7 +72,9 @@ docker run --rm --net container:<<box>> --cap-add NET_ADMIN nicolaka/netshoot ip
 docker run --rm --privileged ubuntu bash -c 'awk 1 /etc/hosts'
 read -r name < <(docker inspect <<box>> | jq -r '.[0].Name' | awk 1 | tee "$(mktemp)")
 echo "$name" >/dev/stdout
-sh -c 'shoal wait 500ms'
+docker run -d -p 8080:80 traefik/whoami
+sh -c 'shoal wait 1500ms'
+curl -fsS 127.0.0.2:8080
 docker run --rm -v "$(mktemp -d)":/private -v "$PWD":/here alpine touch /private/a "/here/$(whoami)"
 test -e student
 {ALONE} alpine sleep 1d"""
