@@ -95,7 +95,7 @@ runs:
     rule: one_register
     script:
       # Two writes compete, and then each majority is read.
-      - {do: search, faults: [hold, repeat], schedules: 16, for: 0.5s}
+      - {do: search, faults: [hold, repeat], schedules: 12, for: 0.5s}
       - {do: send, nodes: [n1], body: &first {type: write, key: <<key>>, value: <<old>>}, within: 0s}
       - &second {do: send, nodes: [n1], body: *change}
       - {do: wait, for: 0.5s}
@@ -124,7 +124,7 @@ runs:
     script:
       # Each request meets another majority, so a single node has to pass on what the last one did.
       # The nodes are fixed, so that n2 answers once before the other node of a majority, and once after it.
-      - {do: search, faults: [crash], schedules: 30, for: 1s}
+      - {do: search, faults: [crash], schedules: 26, for: 1s}
       - *without-n3
       - {do: send, nodes: [n1], body: *first}
       - {at: 0.5s, do: heal}

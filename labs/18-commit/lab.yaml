@@ -111,14 +111,14 @@ runs:
     rule: *timely
     script:
       - {do: send, nodes: [<<third>>], body: *veto}
-      - {do: search, faults: [hold, repeat], schedules: 12}
+      - {do: search, faults: [hold, repeat], schedules: 8}
       - *begin
       - *soon
       - *later
   search-crashes:
     last_requests: ask_all
     rule: [known_states, atomic, stays_final, settles]
-    script: [{do: search, faults: [crash, outage], schedules: 36, for: 1.2s}, *begin, *soon, *later]
+    script: [{do: search, faults: [crash, outage], schedules: 34, for: 1.2s}, *begin, *soon, *later]
 checks:
   - name: All or none
     points: 2

@@ -17,9 +17,9 @@ from shoal.cli.grades import convert_lab_errors, print_grade
 from shoal.cli.output import json_option, name_option, print_json, print_next_step
 from shoal.cli.parameter_types import TIME
 from shoal.cli.terminal import set_status_line
+from shoal.maelstrom.schedules.schedule import parse_schedule
 from shoal.maelstrom.settings import TIME_LIMIT_S_MAX, Settings
 from shoal.maelstrom.steps import search_step_of
-from shoal.maelstrom.systematic.schedule import parse_schedule
 
 if TYPE_CHECKING:
     from shoal.course.workplace import StudentLabFolder

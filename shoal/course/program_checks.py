@@ -26,10 +26,10 @@ from shoal.maelstrom.programs.choose import ProgramInvocation
 from shoal.maelstrom.questions import WRONG
 from shoal.maelstrom.result import Result
 from shoal.maelstrom.run import BROKEN, FLOOD, QUIET, MaelstromRunCallbacks
+from shoal.maelstrom.schedules.frontier import ScheduleFrontier
+from shoal.maelstrom.schedules.schedule import Schedule, format_schedule
 from shoal.maelstrom.script import step_of_finding
 from shoal.maelstrom.settings import Limits, Settings
-from shoal.maelstrom.systematic.frontier import ScheduleFrontier
-from shoal.maelstrom.systematic.schedule import Schedule, format_schedule
 from shoal.maelstrom.workloads.workload import Options
 from shoal.node.interfaces import Clock
 from shoal.scenario.schema.values import Seconds

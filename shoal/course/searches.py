@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from shoal.course.lab import LabRunConfig
 from shoal.maelstrom import steps
 from shoal.maelstrom.result import Result
-from shoal.maelstrom.systematic.frontier import count_choices
-from shoal.maelstrom.systematic.schedule import Schedule
+from shoal.maelstrom.schedules.frontier import count_choices
+from shoal.maelstrom.schedules.schedule import Schedule
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.maelstrom.workloads.workload import Options
 from shoal.scenario.validation.problems import Problem

@@ -19,12 +19,13 @@ import random
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
+from typing import Protocol
 
 from shoal.maelstrom.holds import MessageDelayPolicy
 from shoal.maelstrom.lulls import log_uniform_up_to
 from shoal.maelstrom.messages import Message, is_client
 from shoal.maelstrom.network import DeliveryDelay
-from shoal.maelstrom.systematic.injector import ScheduleInjector
+from shoal.maelstrom.steps import Search
 from shoal.node.interfaces import Clock
 
 POINT_KINDS = ("crash-point", "pause-point", "partition-point")
@@ -60,6 +61,18 @@ class FaultTriggeringNodeAction:
     node: str
     what: str
     """The node's action, as words that complete "right after NODE ..."."""
+
+
+class PlannedFaults(Protocol):
+    """The faults of one run of a systematic search (systematic/injector.py)."""
+
+    step: Search
+
+    def intercepts(self, message: Message, source: str) -> bool:
+        """Count a message that is being sent. Return whether it is lost or held."""
+
+    def node_survives(self, node: str, *, has_saved: bool) -> bool:
+        """Return whether a node goes on after it has sent a message or saved a file."""
 
 
 class MessageReservoirSampler:
@@ -101,7 +114,7 @@ class Adversary:
     _rng: Callable[[str], random.Random]
     _now: Callable[[], float]
     schedule: Clock
-    search: ScheduleInjector | None = None
+    search: PlannedFaults | None = None
 
     def __post_init__(self) -> None:
         self.until_s = 0.0

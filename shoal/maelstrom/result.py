@@ -11,7 +11,7 @@ import msgspec
 
 from shoal.judge.history import Operation, Outcome
 from shoal.judge.verdict import Finding, Line, Verdict
-from shoal.maelstrom.systematic.schedule import Action
+from shoal.maelstrom.schedules.schedule import Action
 
 VIRTUAL = "virtual: the same seed gives the same run"
 NEARLY_VIRTUAL = "virtual: the same seed gives nearly the same run"

@@ -38,13 +38,13 @@ from shoal.maelstrom.result import (
     numeric_run_statistics,
     run_log_of,
 )
+from shoal.maelstrom.schedules.schedule import CRASH_KINDS
 from shoal.maelstrom.script import MaelstromStepExecutor
 from shoal.maelstrom.services import start_services
 from shoal.maelstrom.settings import REST_S, Settings
 from shoal.maelstrom.steps import Halt, Repeat, search_step_of
 from shoal.maelstrom.systematic.injector import ScheduleInjector
 from shoal.maelstrom.systematic.player import SearchScriptPlayer
-from shoal.maelstrom.systematic.schedule import CRASH_KINDS
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.maelstrom.workloads.own import CustomWorkload
 from shoal.maelstrom.workloads.workload import VerdictWithStatistics

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from shoal.maelstrom.network import Latency
+from shoal.maelstrom.schedules.schedule import Schedule
 from shoal.maelstrom.steps import AnyStep
-from shoal.maelstrom.systematic.schedule import Schedule
 from shoal.maelstrom.workloads.own import CustomRequestFunctions, Rule
 from shoal.maelstrom.workloads.workload import Options
 

@@ -11,7 +11,7 @@ from typing import Annotated, Any
 import msgspec
 
 from shoal.maelstrom.network import Link
-from shoal.maelstrom.systematic.schedule import FaultKind
+from shoal.maelstrom.schedules.schedule import FaultKind
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 Rate = Annotated[float, msgspec.Meta(ge=0, le=1)]

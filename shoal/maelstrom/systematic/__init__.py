@@ -1,10 +1,5 @@
-"""The adversary's systematic search, which plays a short script again and again with other faults.
+"""Plays one run of the adversary's systematic search, with the faults that ../schedules/ has planned.
 
-schedule.py    names the faults of one run by the actions that they hit
 injector.py    applies a schedule to a run, and lists the actions that further faults could hit
 player.py      plays the script under that schedule
-frontier.py    chooses the next schedule from the listed actions
-
-Programs are processes whose state cannot be copied, so each schedule starts new nodes. On virtual time, a run
-repeats exactly up to its first new fault. An action's number therefore identifies it in the next run, too.
 """

@@ -12,8 +12,7 @@ from shoal.judge.verdict import Verdict
 from shoal.maelstrom.messages import SHOWN_CHARACTERS, Message, is_client, payload_fields_of
 from shoal.maelstrom.network import SHORTEST_S, Network
 from shoal.maelstrom.result import FaultEvent
-from shoal.maelstrom.steps import Search
-from shoal.maelstrom.systematic.schedule import (
+from shoal.maelstrom.schedules.schedule import (
     CRASH_KINDS,
     MESSAGE_KINDS,
     Action,
@@ -22,6 +21,7 @@ from shoal.maelstrom.systematic.schedule import (
     Schedule,
     format_schedule,
 )
+from shoal.maelstrom.steps import Search
 from shoal.node.interfaces import Clock
 
 ACTIONS_MAX = 300

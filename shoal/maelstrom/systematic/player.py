@@ -8,9 +8,9 @@ from dataclasses import dataclass
 
 from shoal.maelstrom import steps
 from shoal.maelstrom.clients import ClientPool, NodeClientAssignment
+from shoal.maelstrom.schedules.schedule import FaultKind
 from shoal.maelstrom.script import MaelstromStepExecutor
 from shoal.maelstrom.systematic.injector import ScheduleInjector
-from shoal.maelstrom.systematic.schedule import FaultKind
 from shoal.maelstrom.workloads.workload import Workload
 from shoal.node.interfaces import Clock
 

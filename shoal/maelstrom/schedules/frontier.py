@@ -15,7 +15,7 @@ import random
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
-from shoal.maelstrom.systematic.schedule import MESSAGE_KINDS, Action, PlannedFault, Schedule
+from shoal.maelstrom.schedules.schedule import MESSAGE_KINDS, Action, PlannedFault, Schedule
 
 FAULTS_MAX = 3
 """The most faults in one schedule."""
