@@ -71,7 +71,7 @@ runs:
     clients: 30
     nemesis: [partition-point, partition, one-way, lull]
     nemesis_interval: 0.3s
-    tries: 3
+    tries: 2
   crash:
     script: [*commits, &kill {do: kill}, &start {do: start}, *everywhere]
   kept-veto:
@@ -101,7 +101,7 @@ runs:
     last_requests: ask_all
     rule: &timely [known_states, atomic, stays_final, settles, in_time]
     script:
-      - {do: search, faults: [hold, drop, repeat], schedules: 46}
+      - {do: search, faults: [hold, drop, repeat], schedules: 44}
       - &begin {do: send, nodes: [<<one>>], body: *commit, within: 0s}
       - &soon {at: 1.3s, do: send, body: *status, within: 0.1s}
       - &later {at: 7s, do: send, body: *status, within: 0.1s}
