@@ -71,7 +71,7 @@ runs:
     clients: 30
     nemesis: [partition-point, partition, one-way, lull]
     nemesis_interval: 0.3s
-    tries: 2
+    tries: 3
   crash:
     script: [*commits, &kill {do: kill}, &start {do: start}, *everywhere]
   kept-veto:
@@ -91,7 +91,7 @@ runs:
     last_requests: ask_all
     recovery: 10s
     rule: [known_states, atomic, stays_final, settles, commits_again]
-    time_limit: 5s
+    time_limit: 3s
     rate: 15
     clients: 24
     nemesis: [crash-point, pause-point, loss, late-copy, latency, hold, clock-skew, lull]
