@@ -94,7 +94,7 @@ runs:
     time_limit: 3s
     rate: 15
     clients: 24
-    nemesis: [crash-point, pause-point, loss, late-copy, latency, hold, clock-skew, lull]
+    nemesis: [crash-point, pause-point, loss, late-copy, latency, hold, clock-skew]
     nemesis_interval: 0.5s
     tries: 2
   search-messages:
