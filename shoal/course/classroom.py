@@ -46,6 +46,17 @@ def describe_skipped_file(stray: str) -> str:
     return f"{stray} is skipped: its name does not identify a student."
 
 
+def _describe_undecided_checks(grade: Grade) -> Sequence[str]:
+    """Name each undecided check with what was seen, unless the whole submission has one reason."""
+    marks = [mark for mark in grade.marks if mark.undecided]
+    if not any(mark.seen for mark in marks):
+        return grade.verdict.undecided
+    names: dict[str, list[str]] = {}
+    for mark in marks:
+        names.setdefault(mark.seen or mark.why, []).append(f'"{mark.name}"')
+    return [f"Undecided: {', '.join(checks)}: {seen.removesuffix('.')}." for seen, checks in names.items()]
+
+
 @dataclass(frozen=True, slots=True)
 class ClassGrader:
     """Grades the submissions of a class. The fields are the options of `shoal grade`."""
@@ -191,7 +202,7 @@ class ClassGrader:
             if replaced := submissions[name].replaced:
                 yield f"{grade.student}: a later upload is graded in place of {', '.join(replaced)}."
             again = "" if grade.digest else " The next run tries again."
-            yield from (f"{grade.student}: {reason}{again}" for reason in grade.verdict.undecided)
+            yield from (f"{grade.student}: {reason}{again}" for reason in _describe_undecided_checks(grade))
             yield from (f"{grade.student}: {remark}" for remark in grade.remarks)
             wrong = {(key, canonical_form(answer)) for key, answer in grade.answers.items()} - right[
                 grade.seed

@@ -11,6 +11,7 @@ from msgspec.structs import asdict, replace
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster.simulated.recording import InitialState
+from shoal.course.certain_failures import CertainFailures
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict, format_value, satisfies_condition
 from shoal.course.lab import Condition, DockerInspectFieldSelector, Lab
 from shoal.judge.verdict import Verdict
@@ -41,12 +42,14 @@ def initial_cluster_state(lab: Lab, seed: int) -> InitialState:
     )
 
 
-async def check_condition_on_cluster(condition: Condition, testbed: Testbed) -> ConditionOutcome:
+async def check_condition_on_cluster(
+    condition: Condition, testbed: Testbed, certain: CertainFailures | None = None
+) -> ConditionOutcome:
     """Evaluate one condition of a lab's check on the student's cluster, then heal any injected faults.
 
     The outcome is undecided if one of Shoal's own nodes crashed, which is not the student's fault. It is also
     undecided if the condition fails after a command was used that the simulator does not support. A condition
-    that holds despite such a command passes.
+    that holds despite such a command passes. ``certain`` is None for a cluster that was set up by hand.
     """
     verdict = await _evaluate_condition(await _with_stack_service_names(condition, testbed), testbed)
     crashes = testbed.collect_new_node_crashes()
@@ -54,6 +57,8 @@ async def check_condition_on_cluster(condition: Condition, testbed: Testbed) -> 
     gaps = tuple(testbed.limitation_messages()) if testbed.world == "simulated" else ()
     if reasons := tuple(reason for reason in (*bugs, *crashes.undecided) if reason not in gaps):
         return ConditionOutcome(Verdict(undecided=reasons))
+    if certain is not None:
+        return outcome_given_gaps(() if certain.includes(condition, verdict) else gaps, condition, verdict)
     remedy = f' "{suggested_command("lab run")}" decides this with real programs, where they can run.'
     return outcome_given_gaps(gaps, condition, verdict, remedy)
 
@@ -79,7 +84,7 @@ def outcome_given_gaps(
     if not seen:
         return ConditionOutcome(Verdict())
     lacks = "; ".join(gap.removesuffix(f": {REMEDY}") for gap in gaps)
-    reason = f"{lacks}.{remedy}\nSo this does not count: {condition.why} ({seen[0]})"
+    reason = f"{condition.why} ({seen[0]}) This failure does not count yet, because {lacks}.{remedy}"
     return ConditionOutcome(Verdict(undecided=(reason,)), hint=condition.hint)
 
 
@@ -134,7 +139,8 @@ async def _check_inspected_field(
             return failed_condition_verdict(
                 f"{seen}, and the other is {format_value(other)[:VALUE_CHARACTERS_MAX] or 'empty'}"
             )
-    return Verdict() if satisfies_condition(condition, value) else failed_condition_verdict(seen)
+    field = inspection.field.removeprefix(".")
+    return Verdict() if satisfies_condition(condition, value) else failed_condition_verdict(seen, field)
 
 
 def _are_disjoint_subnets(subnet: str, other: str) -> bool:

@@ -31,9 +31,9 @@ class ConditionOutcome(NamedTuple):
     """A likely cause of the failure. If ``why`` is empty, the condition's own `hint` is shown instead."""
 
 
-def failed_condition_verdict(seen: str) -> Verdict:
+def failed_condition_verdict(seen: str, subject: str = "") -> Verdict:
     """Return a failed verdict for a condition. ``seen`` describes what was observed instead."""
-    return Verdict((Finding("check", seen, 0.0),))
+    return Verdict((Finding("check", seen, 0.0, subject=subject),))
 
 
 class LabCheckResult(msgspec.Struct, frozen=True):

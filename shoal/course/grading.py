@@ -9,6 +9,7 @@ import tempfile
 from collections.abc import Callable, Mapping
 from contextlib import closing
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from threading import Event
 
@@ -16,6 +17,7 @@ import msgspec
 
 from shoal.cluster.simulated.driver import SimulationDriver
 from shoal.course import cluster_checks
+from shoal.course.certain_failures import CertainFailures
 from shoal.course.grade import (
     ConditionOutcome,
     Grade,
@@ -29,7 +31,7 @@ from shoal.course.load import FILE, LabFile
 from shoal.course.program_checks import StudentProgramChecker
 from shoal.course.script.guest_boot import prepare_boot
 from shoal.course.script.guest_cluster import GuestLabCluster
-from shoal.course.script.guest_messages import RunScript
+from shoal.course.script.guest_messages import RunScript, ScriptEnded
 from shoal.course.script.simulated import AnswerScriptRunner
 from shoal.course.student_program import jail_limits, prepare_program_invocation
 from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, parse_key_value_lines
@@ -151,28 +153,28 @@ def grade_in_jails(job: GradingJob, progress: Callable[[str], None] = lambda tex
 def _grade_docker_commands(job: GradingJob, lab: Lab) -> Grading:
     initial = cluster_checks.initial_cluster_state(lab, job.seeds[0])
     with closing(SimulationDriver(initial, (), lambda *_: None, is_script=True)) as driver:
-        output, notes, remark = b"", list[str](), ""
+        script, remark = ScriptEnded(b"", []), ""
         if SCRIPT not in job.files:
             remark = f"The submission has no file {SCRIPT}."
             remark = "" if any(note.startswith(remark) for note in job.notes) else remark
         else:
-            output, notes = asyncio.run(
-                AnswerScriptRunner(driver, job.files, job.folder).run(job.time_limit_s)
-            )
+            script = asyncio.run(AnswerScriptRunner(driver, job.files, job.folder).run(job.time_limit_s))
         simulation, answers = driver.simulation, parse_key_value_lines(job.files.get(ANSWERS, b""))
+        certain = CertainFailures(lab, job.files.get(SCRIPT, b""), has_reached_end=script.has_reached_end)
         verdicts = []
 
         def examine(condition: Condition) -> ConditionOutcome:
             outcome = simulation.run_coroutine(
-                cluster_checks.check_condition_on_cluster(condition, simulation.testbed)
+                cluster_checks.check_condition_on_cluster(condition, simulation.testbed, certain)
             )
             verdicts.append(outcome.verdict)
             return outcome
 
-        result = job.make_grade(lab, tuple(run_lab_checks(lab, answers, examine)), *notes, remark=remark)
+        check_marks = tuple(run_lab_checks(lab, answers, examine))
+        result = job.make_grade(lab, check_marks, *script.notes, remark=remark)
         gaps = tuple(gap.removesuffix(f": {REMEDY}") for gap in simulation.testbed.limitation_messages())
     has_commands = any(line.partition(b"#")[0].strip() for line in job.files.get(SCRIPT, b"").splitlines())
-    return Grading(result, output, gaps, has_commands and not all(verdicts))
+    return Grading(result, script.output, gaps, has_commands and not all(verdicts))
 
 
 def regrade_if_needed(job: GradingJob, first: Grading, stop: Event | None = None) -> Grading:
@@ -191,11 +193,27 @@ def regrade_if_needed(job: GradingJob, first: Grading, stop: Event | None = None
         return _with_note(first, note, is_remark=True, digest="")
     note, real = f"Graded again with real programs, because {because}.", second.grade
     if first.gaps or first.grade.needs_review or real.points + real.points_undecided > first.grade.points:
-        digest = (
-            "" if real.needs_review else real.digest
-        )  # the teacher may install something, or raise a limit
-        return _with_note(second, note, is_remark=True, real_programs=True, digest=digest)
+        marks = _fill_undecided_marks(first, real)
+        if left_open := [mark for mark, kept in zip(real.marks, marks, strict=True) if mark != kept]:
+            reason = (left_open[0].seen or left_open[0].why).removesuffix(".")
+            note += (
+                f" The simulation counts for {len(left_open)} of the checks, which they leave open: {reason}."
+            )
+        # Not cached if undecided, because the teacher may install something, or raise a limit.
+        digest = "" if real.needs_review else real.digest
+        return _with_note(second, note, is_remark=True, real_programs=True, digest=digest, marks=marks)
     return _with_note(first, f"{note} They give no more points.", is_remark=False, real_programs=True)
+
+
+def _fill_undecided_marks(first: Grading, real: Grade) -> tuple[LabCheckResult, ...]:
+    """Return the marks of the second run. Where it is undecided, keep what the simulation has proved.
+
+    That is each pass, and each failure that has counted despite a gap.
+    """
+    return tuple(
+        old if new.undecided and (old.state == "passed" or (first.gaps and not old.undecided)) else new
+        for old, new in zip(first.grade.marks, real.marks, strict=True)
+    )
 
 
 def _with_note(grading: Grading, note: str, *, is_remark: bool, **changes: object) -> Grading:
@@ -215,7 +233,8 @@ def _grade_with_real_programs(job: GradingJob, stop: Event | None) -> Grading:
         cluster = GuestLabCluster(machine, tuple(boot.shared))
         script = cluster.run_script(RunScript(lab.cluster, job.folder, job.files))
         answers = parse_key_value_lines(job.files.get(ANSWERS, b""))
-        check_marks = tuple(run_lab_checks(lab, answers, cluster.check_condition))
+        certain = CertainFailures(lab, job.files.get(SCRIPT, b""), has_reached_end=script.has_reached_end)
+        check_marks = tuple(run_lab_checks(lab, answers, partial(cluster.check_condition, certain=certain)))
     return Grading(job.make_grade(lab, check_marks, *script.notes), script.output)
 
 

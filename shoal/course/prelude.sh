@@ -48,3 +48,4 @@ PATH=~:$PATH
 
 export -f command_not_found_handle sleep shoal
 source ./answer.sh
+{ echo /end >&98; } 2>/dev/null # no unknown command has a slash

@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import pickle
+import re
+from collections.abc import Mapping
 from typing import TypeVar
 
 import msgspec
 
+from shoal.course.certain_failures import CertainFailures
 from shoal.course.cluster_checks import outcome_given_gaps
 from shoal.course.grade import ConditionOutcome
 from shoal.course.lab import Condition
@@ -19,6 +22,18 @@ from shoal.scenario.worlds.testbed import Unsupported
 
 MESSAGE_BYTES_MAX = 8 << 20
 Reply = TypeVar("Reply")
+_INSTALLATION = re.compile(
+    rb"^(?![ \t]*#).*?\b(apk|apt|apt-get|pip3?|npm)\b.{1,60}?\b(add|install|update)\b", re.MULTILINE
+)
+
+
+def describe_installations(files: Mapping[str, bytes]) -> tuple[str, ...]:
+    """Describe the gap that an answer installs packages, if it does.
+
+    This reads the files, since the guest has no record of the programs that containers and builds start.
+    """
+    names = [name for name in sorted(files) if not name.endswith(".md") and _INSTALLATION.search(files[name])]
+    return (f"the grader has no internet, and {names[0]} installs packages",) if names else ()
 
 
 class GuestLabCluster:
@@ -30,24 +45,25 @@ class GuestLabCluster:
     def __init__(self, machine: GuestMachine, shared: tuple[str, ...]) -> None:
         self._machine = machine
         self._trouble = ""
-        self._kernel_gaps: tuple[str, ...] = ()
+        self._gaps: tuple[str, ...] = ()
         machine.message_bytes_max = MESSAGE_BYTES_MAX
         machine.queue_message(Serve(f"{__package__}.in_guest", shared))
 
     def run_script(self, request: RunScript) -> ScriptEnded:
         """Start the cluster, and run answer.sh."""
         ended = self._ask(request, ScriptEnded) or ScriptEnded(b"", [])
-        self._kernel_gaps = tuple(
+        self._gaps = describe_installations(request.files) + tuple(
             f"the guest kernel lacks {missing.what}, which {missing.program} has asked for"
             for missing in filter(has_ended_a_program, ended.missing)
         )
         return ended
 
-    def check_condition(self, condition: Condition) -> ConditionOutcome:
+    def check_condition(self, condition: Condition, certain: CertainFailures) -> ConditionOutcome:
         """Evaluate one condition on the cluster that answer.sh has left."""
         if (checked := self._ask(condition, Checked)) is None:
             return ConditionOutcome(Verdict(undecided=(self._trouble,)))
-        return outcome_given_gaps(checked.gaps + self._kernel_gaps, condition, checked.verdict)
+        gaps = () if certain.includes(condition, checked.verdict) else checked.gaps + self._gaps
+        return outcome_given_gaps(gaps, condition, checked.verdict)
 
     def _ask(self, request: RunScript | Condition, kind: type[Reply]) -> Reply | None:
         if self._trouble:

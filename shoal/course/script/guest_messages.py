@@ -24,12 +24,13 @@ class RunScript:
 
 @dataclass(frozen=True, slots=True)
 class ScriptEnded:
-    """The reply to RunScript: the script's output, and notes for the student."""
+    """The output of a script, and notes for the student. It is the reply to RunScript."""
 
     output: bytes
     notes: list[str]
     missing: tuple[MissingKernelFeature, ...] = ()
     """What the kernel has lacked so far. Later, the checks end programs by design."""
+    has_reached_end: bool = False
 
 
 @dataclass(frozen=True, slots=True)

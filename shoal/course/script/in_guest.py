@@ -86,7 +86,8 @@ async def _run_and_check(device: GuestToHostConnection, asked: RunScript, name: 
     await asyncio.sleep(SETTLE_S)
     script = await _run_script(HOME / asked.folder)
     await asyncio.sleep(SETTLE_S)
-    reply(ScriptEnded(script.output, script.notes_for_student(), device.missing_kernel_features(0.0)))
+    missing = device.missing_kernel_features(0.0)
+    reply(ScriptEnded(script.output, script.notes_for_student(), missing, script.has_reached_end))
     gaps = script.missing_tools()
     while True:
         verdict = (await check_condition_on_cluster(_receive(device), testbed)).verdict

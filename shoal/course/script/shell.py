@@ -26,7 +26,14 @@ NON_ERROR_PREFIXES = ("WARNING: ", "Run 'docker", " Container ", " Network ", " 
 COMPOSE = "docker-compose"
 TOOLS = {
     name: name for name in ("bc", "curl", "gawk", "jq", "make", "openssl", "perl", "python3", "wget", "yq")
-} | {"envsubst": "gettext-base", "ip": "iproute2", "watch": "procps"}
+} | {
+    "envsubst": "gettext-base",
+    "ip": "iproute2",
+    "watch": "procps",
+    "dig": "bind9-dnsutils",
+    "nc": "netcat-openbsd",
+    "ping": "iputils-ping",
+}
 """The packages of the tools that a script may rely on. Any other unknown command is the student's mistake."""
 
 
@@ -69,6 +76,7 @@ def environment(home: Path, hosts: Path, programs: Path) -> dict[str, str]:
         "HOME": str(home),
         "USER": "student",
         "LANG": "C.UTF-8",
+        "TERM": "xterm",  # without it, `clear` and `tput` fail, which ends a script with `set -e`
         "SHOAL_HOSTS": str(hosts),
         "DOCKER_BUILDKIT": "0",  # as `shoal env` sets it
         "GOMAXPROCS": "1",  # with many CPUs, docker's threads would exceed the process limit
@@ -81,6 +89,7 @@ class ScriptMonitor:
     def __init__(self) -> None:
         self.is_over = asyncio.Event()
         self.output = b""
+        self.has_reached_end = False
         self._errors = b""
         self._missing: set[str] = set()
         self._stopped_because = ""
@@ -120,7 +129,9 @@ class ScriptMonitor:
         self._record_output(data)
 
     def _record_unknown_commands(self, data: bytes) -> None:
-        self._missing |= {COMPOSE, *TOOLS}.intersection(data.decode(errors="replace").splitlines())
+        lines = data.decode(errors="replace").splitlines()
+        self._missing |= {COMPOSE, *TOOLS}.intersection(lines)
+        self.has_reached_end |= "/end" in lines
 
     def missing_tools(self) -> list[str]:
         """Describe each common tool that the script has called in vain, with the way to install it."""

@@ -18,6 +18,7 @@ from shoal.cluster.simulated.driver import SimulationDriver
 from shoal.cluster.simulated.engine_sockets import SimulatedEngineApiProxy
 from shoal.course.cluster_checks import describe_missing_image
 from shoal.course.script import shell
+from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.script.shell import PROCESSES_MAX, TOO_LONG, VIRTUAL_S_MAX, ScriptMonitor
 from shoal.course.students import SCRIPT
 from shoal.course.submissions import write_files
@@ -63,7 +64,7 @@ class AnswerScriptRunner:
         """The cluster's warnings, which `docker service` prints without a prefix."""
         driver.simulation.on_warning = self._warnings.add
 
-    async def run(self, time_limit_s: float) -> tuple[bytes, list[str]]:
+    async def run(self, time_limit_s: float) -> ScriptEnded:
         """Run the script, with a timeout in real seconds. Return its output and notes. Raises LabError."""
         loop, driver, script = asyncio.get_running_loop(), self._driver, self._script
         async with AsyncExitStack() as opened:
@@ -90,7 +91,8 @@ class AnswerScriptRunner:
         for event in driver.simulation.world.log.events:
             if event.event == "image.missing":
                 self._record_gap(describe_missing_image(str(dict(event.fields)["image"])))
-        return script.output, script.notes_for_student(self._warnings)
+        notes = script.notes_for_student(self._warnings)
+        return ScriptEnded(script.output, notes, has_reached_end=script.has_reached_end)
 
     def _stop_at_time_limit(self, time_limit_s: float) -> None:
         too_long = f"takes more than {time_limit_s:g} real seconds"

@@ -162,7 +162,7 @@ def test_real_containers_end_at_a_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, command: str, limit: str, value: str
 ) -> None:
     monkeypatch.setenv(limit, value)
-    hand_in(tmp_path, {"greedy": {"answer.sh": f"docker run alpine {command}".encode()}})
+    hand_in(tmp_path, {"greedy": {"answer.sh": f"set -e; docker run alpine {command}".encode()}})
     found = grade(tmp_path, "1")
     assert found["grades"]["greedy"]["needs_review"]
     assert f"raise {limit}" in found["remarks"][0]

@@ -157,8 +157,9 @@ def test_without_real_programs_each_export_asks_for_a_review(no_guest: None) -> 
     [
         ("docker compose up -d", "undecided", "has no docker-compose"),
         ("PATH=/none jq", "undecided", "has no jq"),
-        ("echo FROM alpine | docker build -", "undecided", "cannot build"),
-        ("docker run httpd", "undecided", "httpd:latest is not built in"),
+        (f"echo FROM alpine | docker build -t mine -; {ALONE} -t mine", "undecided", "cannot build"),
+        (f"{ALONE} httpd", "undecided", "httpd:latest is not built in"),
+        ("docker run httpd", "failed", "httpd:latest is not built in"),
         ("/bin/sleep 99", "undecided", "1 real seconds"),
         ("dokcer ps", "failed", "lost points in the simulation"),
     ],
