@@ -306,7 +306,7 @@ def _find_run_config_errors(run: LabRunConfig) -> Iterator[Problem]:
     fewest = min([run.nodes, *(size.nodes for size in run.sizes if size.nodes)])
     known = {f"n{number}" for number in range(1, fewest + 1)}
     for number, step in enumerate(run.script):
-        for name in (*getattr(step, "nodes", ()), *getattr(step, "to", ()), getattr(step, "source", "")):
+        for name in _nodes_named_by(step):
             if name and name not in known:
                 yield (
                     ("script", number),
@@ -342,3 +342,12 @@ def _find_ask_step_errors(step: steps.Ask) -> Iterator[str]:
         yield "final needs within"
     if step.background and (step.within or step.lasts or step.times > 1 or step.source or step.or_end):
         yield "a client in the background asks once: leave out within, for, times, from and or_end"
+
+
+def _nodes_named_by(step: steps.Step) -> Iterator[str]:
+    if isinstance(step, steps.NodeStep):
+        yield from step.nodes
+    if isinstance(step, steps.Partition):
+        yield from step.to
+    if isinstance(step, steps.Ask):
+        yield step.source

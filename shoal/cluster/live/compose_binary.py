@@ -39,7 +39,7 @@ class ComposeNotFound(Exception):
     """No usable Compose is installed. The message says what was found, and what to install."""
 
 
-def find_compose() -> tuple[Command, Version]:
+def find_compose(oldest: Version = OLDEST) -> tuple[Command, Version]:
     """Find a usable Docker Compose, and return (command, version). Raises ComposeNotFound.
 
     The version is () for a build without a version number. If no usable Compose is installed, the Linux
@@ -48,18 +48,18 @@ def find_compose() -> tuple[Command, Version]:
     passed_over: list[str] = []
     last: list[Command] = [STANDALONE] if _is_from_wheel() else []
     installed: list[Command] = [PLUGIN] if last else [PLUGIN, STANDALONE]
-    if found := _first_usable_compose(installed, passed_over):
+    if found := _first_usable_compose(installed, oldest, passed_over):
         return found
     passed_over = passed_over or ["it is not installed"]
     try:
         last.insert(0, (str(_compose_distro_package().find_or_download()),))
     except Unavailable as error:
         passed_over.append(str(error))
-    if found := _first_usable_compose(last, passed_over):
+    if found := _first_usable_compose(last, oldest, passed_over):
         return found
     reasons = ", and ".join(passed_over)
     raise ComposeNotFound(
-        f"Compose projects need Docker Compose {format_version(OLDEST)} or newer, "
+        f"Compose projects need Docker Compose {format_version(oldest)} or newer, "
         f"but {reasons}: {install_instructions()}"
     )
 
@@ -88,7 +88,7 @@ def _compose_distro_package() -> DownloadableProgram:
 
 
 def _first_usable_compose(
-    commands: Sequence[Command], passed_over: list[str]
+    commands: Sequence[Command], oldest: Version, passed_over: list[str]
 ) -> tuple[Command, Version] | None:
     """Try each candidate Compose command, and return (command, version) for the first usable one, or None.
 
@@ -106,7 +106,7 @@ def _first_usable_compose(
             if not is_absent:  # docker also fails without the plugin
                 passed_over.append(str(error))
         else:
-            if version >= OLDEST:
+            if version >= oldest:
                 return command, version
             passed_over.append(f"{' '.join(command)} has version {format_version(version)}")
     return None
@@ -127,12 +127,12 @@ def _can_read_project(command: Command) -> bool:
     return done.returncode == 0 and isinstance(model, dict) and "services" in model
 
 
-def compose_executable() -> Path:
+def compose_executable(oldest: Version = OLDEST) -> Path:
     """Return the path of the Compose executable that Shoal uses. Raises ComposeNotFound.
 
     It may be a plugin of the Docker CLI, which also runs as a standalone program.
     """
-    command, own = find_compose()[0], _user_plugin_folder()
+    command, own = find_compose(oldest)[0], _user_plugin_folder()
     if command != PLUGIN:
         return Path(shutil.which(command[0]) or command[0]).resolve()
     if (found := shutil.which("docker-compose", path=os.pathsep.join((str(own), *PLUGIN_FOLDERS)))) is None:

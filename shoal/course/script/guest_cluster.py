@@ -14,6 +14,7 @@ from shoal.course.cluster_checks import outcome_given_gaps
 from shoal.course.grade import ConditionOutcome
 from shoal.course.lab import Condition
 from shoal.course.script.guest_messages import Checked, RunScript, ScriptEnded
+from shoal.course.script.shell import outdated_clients
 from shoal.guest.machine import GuestExitedEarly, GuestMachine
 from shoal.guest.messages import Data, Serve
 from shoal.guest.missing import has_ended_a_program
@@ -56,6 +57,9 @@ class GuestLabCluster:
             f"the guest kernel lacks {missing.what}, which {missing.program} has asked for"
             for missing in filter(has_ended_a_program, ended.missing)
         )
+        if outdated := outdated_clients(request.files):
+            self._gaps = outdated + self._gaps
+            return msgspec.structs.replace(ended, has_reached_end=False)  # a command may not have run
         return ended
 
     def check_condition(self, condition: Condition, certain: CertainFailures) -> ConditionOutcome:

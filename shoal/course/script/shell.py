@@ -13,6 +13,7 @@ from pathlib import Path
 from shoal.advice.packages import install_command
 from shoal.cluster.live import compose_binary
 from shoal.course.lab import LabError
+from shoal.course.script.client_versions import describe_outdated_clients, needed_version
 from shoal.course.students import SCRIPT
 
 PRELUDE = Path(__file__).parents[1] / "prelude.sh"
@@ -55,7 +56,14 @@ def docker_programs(files: Mapping[str, bytes]) -> dict[str, Path]:
     if mentions(files, "compose"):
         with suppress(compose_binary.ComposeNotFound):  # the prelude reports it if the script calls it
             programs[COMPOSE] = compose_binary.compose_executable()
+            if needed := needed_version(COMPOSE, files):  # another Compose on this machine may be newer
+                programs[COMPOSE] = compose_binary.compose_executable(needed)
     return programs
+
+
+def outdated_clients(files: Mapping[str, bytes]) -> tuple[str, ...]:
+    """Describe the gaps that docker or Compose is too old for an answer. Raises LabError."""
+    return describe_outdated_clients(docker_programs(files), files)
 
 
 def link_compose_plugin(home: Path, programs: Path) -> None:

@@ -86,13 +86,14 @@ class AnswerScriptRunner:
             for task in (driving, sleeping):
                 if not task.cancel():
                     task.result()  # re-raise the task's exception, if any
-        for gap in script.missing_tools():
+        outdated = shell.outdated_clients(self._files)
+        for gap in *outdated, *script.missing_tools():
             self._record_gap(gap)
         for event in driver.simulation.world.log.events:
             if event.event == "image.missing":
                 self._record_gap(describe_missing_image(str(dict(event.fields)["image"])))
         notes = script.notes_for_student(self._warnings)
-        return ScriptEnded(script.output, notes, has_reached_end=script.has_reached_end)
+        return ScriptEnded(script.output, notes, has_reached_end=script.has_reached_end and not outdated)
 
     def _stop_at_time_limit(self, time_limit_s: float) -> None:
         too_long = f"takes more than {time_limit_s:g} real seconds"

@@ -44,6 +44,17 @@ def test_a_gap_leaves_open_only_what_it_can_have_caused(script: str, points: str
     assert all(mark.name in remarks and mark.seen in remarks for mark in found.grade.marks if mark.undecided)
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("docker_cli")
+@pytest.mark.parametrize(("version", "is_undecided"), [((26, 1), True), ((28, 2), False)])
+def test_a_flag_that_is_newer_than_the_graders_docker_costs_no_point(version, is_undecided, monkeypatch):
+    monkeypatch.setattr("shoal.course.script.client_versions.read_program_version", lambda *_: version)
+    script = "docker network create --ipv4=false --ipv6 other\n"
+    mark = grade_in_jails(job("2", {"answer.sh": script})).grade.marks[0]
+    assert mark.undecided == is_undecided
+    assert ("needs docker 28 or newer" in mark.seen) == is_undecided
+
+
 @pytest.mark.parametrize(
     ("script", "is_certain"),
     [
