@@ -31,7 +31,7 @@ def live_page() -> None:
 
 def report() -> None:
     with opened(Path("run.html").resolve().as_uri()) as page:
-        page.set_viewport_size({"width": 1000, "height": 780})
+        page.set_viewport_size({"width": 1000, "height": 815})
         expect(page.get_by_text("confirmed writes were lost").first).to_be_visible()
         page.screenshot(path=FOLDER / "report.png")
 
