@@ -39,6 +39,7 @@ from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.worlds.testbed import Testbed
 
 SLOW_MACHINE = "the machine was busy"
+WAIT_GRACE_S = 2.0
 ELECTION_S = 10.0
 """How long a random fault waits for its role: the fault before it may have removed the leader."""
 
@@ -68,6 +69,8 @@ class TimelinePlayer:
         self._meter = SwarmRecoveryTimer(scenario, testbed, run.faults, run.recovery, run.tasks)
         self._until = scenario.until if isinstance(scenario, ScenarioWithChangedFaults) else {}
         self._selection = ScenarioWithChangedFaults.from_scenario(scenario).selection
+        self._lacks_fault = False
+        """Whether the selection has left out a fault so far."""
         self._delays = ScheduleDelayTracker()
         self._why_late: dict[int, str] = {}
         self._left_out: list[int] = []
@@ -237,7 +240,7 @@ class TimelinePlayer:
         step: model.AnyStep | None = written
         if isinstance(written, model.WaitStep):
             step = None
-            await self._execute_step(number, written)
+            await self._execute_step(number, self._limit_wait(written))
         elif roles := roles_of(written):
             step = await run.resolve_roles(number, written, ELECTION_S if written.id in self._until else 0.0)
             self._record_delay_cause(written, f"the timeline waited to learn who has {', '.join(roles)}")
@@ -251,6 +254,13 @@ class TimelinePlayer:
         if step is None:
             self._meter.on_step_finished(run.log.steps[number][1])
         return step
+
+    def _limit_wait(self, step: model.WaitStep) -> model.WaitStep:
+        """Shorten a wait that may be for the effect of a fault which the selection has left out."""
+        if step.optional or not self._lacks_fault:
+            return step
+        left_s = max(0.0, self._selection.lasts_s - self._testbed.now()) + WAIT_GRACE_S
+        return replace(step, within=Seconds(min(step.within, left_s)), optional=True)
 
     def _record_delay_cause(self, step: model.AnyStep, cause: str) -> None:
         self._delays.record_delay(self._testbed.now() - step.at, cause)
@@ -270,6 +280,7 @@ class TimelinePlayer:
                 self._why_late[number] = reason
             left_s = round(self._chaos_time_left_s(step), 3)
             if model.is_fault(step) and number not in self._selection:
+                self._lacks_fault = True
                 self._meter.discard_skipped_fault_step(number)
             elif left_s <= 0:
                 self._left_out.append(number)
