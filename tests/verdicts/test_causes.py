@@ -6,6 +6,7 @@ import pytest
 
 from shoal.engines.simulator import SimulatorEngine
 from shoal.scenario.files.load import parse
+from shoal.scenario.schema.variant import FaultSelection, with_selected_faults
 from shoal.simulator.play import play
 from tests.support.choice import sampled
 from tests.verdicts.planted_causes import WITH_CAUSE, WITHOUT_CAUSE, PlantedStore
@@ -83,6 +84,17 @@ def test_slow_reads_after_a_recovery_do_not_count_against_the_store(keys, step, 
     with store.installed():
         result = play(parse(json.dumps(scenario))).result
     assert result.as_json()["verdict"] == verdict, result.verdict
+
+
+def test_a_run_without_a_fault_does_not_wait_long_for_its_effect():
+    store = store_with_three_kills("forgets all")
+    scenario = json.loads(store.scenario())
+    scenario["watch"] = {"role": {"containers": ["db"], "command": ["echo", "follower"]}}
+    scenario["timeline"].append({"at": "7s", "do": "wait", "until": "role=leader", "within": "60s"})
+    with store.installed():
+        result = play(with_selected_faults(parse(json.dumps(scenario)), FaultSelection.of((), 8))).result
+    assert result.lasted_s < 20
+    assert not result.verdict.findings
 
 
 def test_the_first_fault_is_named_although_no_recovery_is_checked_without_it():
