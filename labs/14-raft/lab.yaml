@@ -667,6 +667,53 @@ runs:
       - *heal
       - {do: start, nodes: [leader, spare]}
       - *read-new
+  replaced-one:
+    rule: one_store
+    script:
+      # As above, but the log keeps its length: one write takes the place of one entry.
+      - *elect
+      - *write
+      - *cut
+      - &scratch-one {do: ask, nodes: [leader], body: *never, fails: true, background: true}
+      - *replace
+      - *without-spare
+      - &open-write {do: ask, nodes: [next], body: *change, background: true}
+      - *moment
+      - *heal
+      - *without-spare
+      - *second-passes
+      - *crash
+      - *heal
+      - &without-next {do: start, nodes: [leader, spare]}
+      - &read-any {do: ask, body: *get, within: 30s, final: true, silent: *available}
+  replaced-two:
+    # The same for a new leader that begins with an empty entry.
+    rule: one_store
+    script: [*elect, *write, *cut, *scratch-one, *scratch-one, *replace, *without-spare, *open-write, *moment,
+             *heal, *without-spare, *second-passes, *crash, *heal, *without-next, *read-any]
+  long-repair:
+    script:
+      # As other-entries, but with many entries before and after the place where the logs begin to differ.
+      # A leader that limits the size of its messages needs several, and some end before that place.
+      - *elect
+      - {do: ask, nodes: [leader], body: *put, times: 70, within: 60s, or_end: true}
+      - *cut
+      - *scratch
+      - *replace
+      - *overwrite-next
+      - {do: ask, nodes: [next], body: &fill {type: write, key: <<second_key>>, value: <<new>>}, times: 25, within: 30s, or_end: true}
+      - {do: kill, nodes: [next]}
+      - {do: start}
+      - *replace
+      # A new leader knows what is committed only after an entry of its own.
+      - {do: ask, nodes: [next], body: *fill, within: 10s, or_end: true}
+      - *heal
+      - *without-spare
+      - {do: ask, nodes: [next], body: *put-second, within: 30s, or_end: true}
+      - {do: kill, nodes: [next]}
+      - *heal
+      - *read-new
+      - *read-second
   other-entries-of-five: {nodes: 5, script: *other-entries}
   old-leader:
     script: &old-leader
@@ -1094,7 +1141,10 @@ checks:
       - {hint: *request-after-crash-hint, run: request-after-crash-of-five}
       - {hint: *figure-8-hint, run: figure-8-of-five}
       - {hint: "An older request of a client happens again when its copy arrives after newer ones. Its last msg_id is not enough, unless you compare by size.", run: older-request}
-      - {hint: A confirmed value is gone after a crash of a follower whose entries were replaced. It must save its log also if that has not grown., run: replaced-entries}
+      - {hint: &replaced A confirmed value is gone after a crash of a follower whose entries were replaced. It must save its log also if that has not grown., run: replaced-entries}
+      - {hint: *replaced, run: replaced-one}
+      - {hint: *replaced, run: replaced-two}
+      - {hint: "A repair that takes several append_entries loses a confirmed value. The leader's commit and the follower's answer count only up to the last entry of each message.", run: long-repair}
       - {hint: *cleared, run: search-election}
       - {run: search-requests}
       - {hint: *two, run: adversary, without: [two senders]}

@@ -114,6 +114,20 @@ a follower commits beyond the last new entry:
     - ['"entries": log[before + 1 :]', '"entries": log[before + 1 : last + 1]']
   loses: [Linearizable]
   says: only up to the last entry
+a follower commits beyond a message of limited size:
+  replace:
+    - ['min(message["committed"], before + len(entries))', 'min(message["committed"], len(log) - 1)']
+    - ["next_index[other] - 1, len(log) - 1, term", "next_index[other] - 1, min(len(log) - 1, next_index[other] + 49), term"]
+    - ['"entries": log[before + 1 :]', '"entries": log[before + 1 : last + 1]']
+    - ['min(before, reply["length"])', "match_index[other] + 1"]
+  loses: [Linearizable]
+  says: takes several append_entries
+a log that keeps its length is not saved:
+  replace:
+    - - "log[before + 1 :] = entries\n            keep()"
+      - "length, log[before + 1 :] = len(log), entries\n            if len(log) != length:\n                keep()"
+  loses: [Linearizable]
+  says: also if that has not grown
 
 # -- RequestVote
 a vote in an older term:

@@ -139,6 +139,25 @@ runs:
       - {do: heal}
       - *without-n2
       - *ask-n3
+  search-restart:
+    rule: one_register
+    script:
+      # A hold stops two writes at the same point. Reads may show their values, and then all nodes crash.
+      - *without-n3
+      - {do: search, faults: [hold], schedules: 8, for: 0.2s}
+      - {do: send, nodes: [n1], body: *first, within: 0s}
+      - {at: 0.25s, do: send, nodes: [n1], body: {type: write, key: <<second_key>>, value: <<new>>}, within: 0.2s}
+      - *ask-n2
+      - {do: send, nodes: [n2], body: &get-second {type: read, key: <<second_key>>}}
+      - {do: kill}
+      - {do: start}
+      # Both n1 and n2 must still have what was shown. A read repairs its key, so each is asked for another.
+      - {do: heal}
+      - *without-n1
+      - *ask-n3
+      - {do: heal}
+      - *without-n2
+      - {do: send, nodes: [n3], body: *get-second}
 checks:
   - name: Majorities
     points: 3
@@ -161,4 +180,5 @@ checks:
     conditions:
       - {run: crash, hint: The copies are not saved.}
       - {run: search-crashes, hint: "A node does not save a copy before it confirms it. Or after a crash in a write, the next write gets the same version."}
+      - {run: search-restart, hint: "A read shows a value that a majority has not saved. Each node that counts must save its copy, also the one that reads or writes."}
       - {run: adversary}

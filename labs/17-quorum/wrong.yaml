@@ -33,3 +33,9 @@ the last version is not saved:
     - ["random.getrandbits(50)", "node.ids.index(node.id)"]
   loses: [Crashes]
   says: gets the same version
+a read keeps its own copy only in memory:
+  replace:
+    - - '        ask_majority("put"'
+      - "        elif version > copies.get(key, NOTHING)[0]:\n            copies[key] = [version, value]\n        ask_majority(\"put\""
+  loses: [Crashes]
+  says: a majority has not saved

@@ -10,7 +10,7 @@ from shoal.course.lab import LabRunConfig
 from shoal.maelstrom import steps
 from shoal.maelstrom.result import Result
 from shoal.maelstrom.schedules.frontier import count_choices
-from shoal.maelstrom.schedules.schedule import Schedule
+from shoal.maelstrom.schedules.schedule import CRASH_KINDS, Schedule
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.maelstrom.workloads.workload import Options
 from shoal.scenario.validation.problems import Problem
@@ -50,8 +50,8 @@ def find_search_errors(run: LabRunConfig) -> Iterator[Problem]:
     """Yield the mistakes in a run's use of the steps `search` and `send`."""
     is_searching = False
     for number, step in enumerate(run.script):
-        if is_searching and not isinstance(step, steps.Send | steps.Wait | steps.Partition | steps.Heal):
-            yield ("script", number), "after search, a script can have only send, wait, partition and heal"
+        if is_searching:
+            yield from ((("script", number), reason) for reason in _find_errors_after_search(run, step))
         is_searching |= isinstance(step, steps.Search)
         if isinstance(step, steps.Send):
             yield from ((("script", number), reason) for reason in _find_send_errors(run, step))
@@ -61,6 +61,16 @@ def find_search_errors(run: LabRunConfig) -> Iterator[Problem]:
         yield (), "a search chooses the faults: leave out time_limit, tries, and each nemesis but clock-skew"
     if run.has_own_requests and not run.rule:
         yield (), "nothing judges this search: add a rule or a workload"
+
+
+def _find_errors_after_search(run: LabRunConfig, step: steps.AnyStep) -> Iterator[str]:
+    assert run.search is not None
+    if isinstance(step, steps.Kill | steps.Start):
+        # Such a search could hit a node while it starts, and a node that does not start fails the run.
+        if run.services or run.search.retry or set(run.search.faults) & set(CRASH_KINDS):
+            yield "kill and start cannot follow a search with crash, outage, retry or services: move them up"
+    elif not isinstance(step, steps.Send | steps.Wait | steps.Partition | steps.Heal):
+        yield "after search, a script can have only send, wait, partition, heal, kill and start"
 
 
 def _find_send_errors(run: LabRunConfig, step: steps.Send) -> Iterator[str]:

@@ -61,6 +61,7 @@ MISTAKES = {
         ],
         "Clients see one copy",
     ),
+    "shown but not saved": ("17", "search-restart", "a read keeps its own copy only in memory", "one copy"),
     "a false refusal": (
         "17",
         "slow-messages",

@@ -63,6 +63,7 @@ def test_each_case_of_raft_is_played_with_three_and_with_five_nodes() -> None:
         )
     assert {name: found for name, found in sizes.items() if found != {3, 5}} == {
         **{name: {3} for name in ("retry", "last-words", "last-copy", "older-request", "replaced-entries")},
+        **{name: {3} for name in ("replaced-one", "replaced-two", "long-repair")},
         **{name: {3} for name in ("search-election", "search-requests")},
         **{name: {5} for name in ("pairs", "early-apply", "old-matches", "new-matches", "everything")},
     }

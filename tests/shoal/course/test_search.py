@@ -89,6 +89,7 @@ def test_a_schedule_that_cannot_be_played_does_not_pass(hand_in, schedule, told)
     ("right", "wrong", "error"),
     [
         ("2s, do: send", "2s, do: ask", "after search, a script can have only"),
+        ("2s, do: send, body: {type: generate}", "2s, do: kill", "kill and start cannot follow"),
         ("search, faults: [crash]", "wait", "send needs a search step"),
         ("workload: unique-ids", "", "nothing judges this search"),
         ("nodes: 1", "tries: 2", "a search chooses the faults"),
