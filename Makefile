@@ -122,7 +122,7 @@ clean: ## delete .venv and all generated files
 	@rm -rf .venv build dist bench-results *.egg-info .*_cache .hypothesis
 	@find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
-runtime:
+runtime: ## install or update only what the shoal command needs
 	@sh requirements/setup.sh runtime
 
 dev:

@@ -59,7 +59,7 @@ class GuestLabCluster:
         )
         if outdated := outdated_clients(request.files):
             self._gaps = outdated + self._gaps
-            return msgspec.structs.replace(ended, has_reached_end=False)  # a command may not have run
+            return ended._replace(has_reached_end=False)  # a command may not have run
         return ended
 
     def check_condition(self, condition: Condition, certain: CertainFailures) -> ConditionOutcome:
