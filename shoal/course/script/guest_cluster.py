@@ -5,6 +5,7 @@ from __future__ import annotations
 import pickle
 import re
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import TypeVar
 
 import msgspec
@@ -59,7 +60,7 @@ class GuestLabCluster:
         )
         if outdated := outdated_clients(request.files):
             self._gaps = outdated + self._gaps
-            return ended._replace(has_reached_end=False)  # a command may not have run
+            return replace(ended, has_reached_end=False)  # a command may not have run
         return ended
 
     def check_condition(self, condition: Condition, certain: CertainFailures) -> ConditionOutcome:

@@ -127,3 +127,14 @@ def test_a_package_that_cannot_be_installed_costs_no_point_and_hides_no_wrong_su
     assert "".join(mark.shown_points for mark in found.marks) == "0???"
     assert "installs packages" in found.marks[1].seen
     assert "The simulation counts" not in table(found)["remarks"]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+@pytest.mark.usefixtures("docker_cli", "guest_kernel")
+def test_an_outdated_docker_costs_no_point_with_real_programs_either(monkeypatch):
+    monkeypatch.setattr("shoal.course.script.client_versions.read_program_version", lambda *_: (26, 1))
+    found = grade(job("2", {"answer.sh": "docker network create --ipv4=false --ipv6 other\n"}))
+    assert found.real_programs
+    assert found.marks[0].undecided
+    assert "needs docker 28 or newer" in found.marks[0].seen
