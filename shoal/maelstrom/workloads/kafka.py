@@ -38,7 +38,7 @@ class Kafka(Workload):
         self._positions: dict[str, Offsets] = {}
         """The offsets that each client polls next."""
         self._last_polls: dict[str, int] = {}
-        """Per client in its final reads: how many logs its latest poll returned data for; at first 1."""
+        """Per client in its final reads: in how many logs its latest poll has advanced; at first 1."""
 
     def next_request(self, client: str) -> Request:
         positions = self._positions.get(client)
@@ -74,16 +74,17 @@ class Kafka(Workload):
             return None
         read = {key: records[-1][0] for key, records in answer.items() if records}
         positions = self._positions[client]
+        advanced = sum(offset >= positions[key] for key, offset in read.items())
         positions.update({key: max(positions[key], offset + 1) for key, offset in read.items()})
         if client in self._last_polls:
-            self._last_polls[client] = len(read)
+            self._last_polls[client] = advanced
             return None
         return Request("commit", {"type": "commit_offsets", "offsets": read}, argument=read) if read else None
 
     def next_final_read(self, client: str) -> Request | None:
         """Return a client's next poll for reading back all logs at the end of the run.
 
-        Reading starts at offset 0. Return None once a poll has come back empty.
+        Reading starts at offset 0. Return None once a poll has brought nothing new.
         """
         if client not in self._last_polls:
             self._last_polls[client] = 1
