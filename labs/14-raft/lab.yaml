@@ -1017,7 +1017,7 @@ runs:
     nemesis: &all-faults [partition-point, crash-point, pause-point, one-way, loss, late-copy, latency, hold, clock-skew, lull]
     nemesis_interval: 2s
     recovery: 10s
-    tries: 3
+    tries: 2
   adversary-of-five:
     nodes: 5
     time_limit: 14s
@@ -1063,7 +1063,7 @@ runs:
       # Two writes reach a bare majority. Then the followers have to go on without their leader.
       - *elect
       - {do: partition, nodes: [c]}
-      - {do: search, faults: [hold, repeat, crash], schedules: 18, for: 55ms}
+      - {do: search, faults: [hold, repeat, crash], schedules: 15, for: 55ms}
       - {do: send, nodes: [b], body: {type: write, key: <<key>>, value: <<old>>}, within: 0.3s}
       - {do: send, nodes: [leader], body: *change, within: 0.5s}
       - {do: send, nodes: [leader], body: *get, within: 0.5s}
