@@ -200,6 +200,7 @@ def test_a_student_goes_on_and_gets_the_same_grade(place, namespaces, docker_cli
     now = place.json("grades/ada/grade.json")
     assert now["digest"] != before.pop("digest")
     assert 'did not ask for "annex"' in now["notes"].pop()
+    assert "real programs" in now["notes"].pop().lower()  # they confirm the lost point, or cannot run here
     for mark in now["marks"]:  # the release had its guess at the cause within `why`
         mark["why"] = f"{mark['why']} {mark['hint']}".strip()
     assert list(lost(before, now)) == []
