@@ -205,4 +205,5 @@ def test_a_student_goes_on_and_gets_the_same_grade(place, namespaces, docker_cli
         mark["why"] = f"{mark['why']} {mark['hint']}".strip()
     assert list(lost(before, now)) == []
     (row,) = rows(place)
-    assert list(row.items()) == [*table.items(), ("platform_id", ""), ("undecided", ANY)]
+    appended = {"platform_id": "", "undecided": ANY, "real_programs": ANY, "remarks": ANY}
+    assert list(row.items()) == [*table.items(), *appended.items()]
