@@ -98,12 +98,31 @@ def test_a_benchmark_that_crashes_is_not_measured():
 def test_a_run_without_figures_writes_the_same_headings_and_no_path(tmp_path):
     failed = Measured(errors={"": "cannot read '/tmp/a/b.log' [x](y)"})
     results = {benchmark.name: failed for section in SECTIONS for benchmark in section.benchmarks}
-    text = page.page(SECTIONS, results, page.machine() | {"minutes": "1", "options": ""})
+    text = page.page(SECTIONS, results, page.machine() | {"minutes": "1", "options": "", "commits": "a"})
     (tmp_path / "page.md").write_text(text)
     assert list(sections(tmp_path / "page.md")) == list(sections(ROOT / "docs/reference/benchmarks.md"))
     assert list(errors_in_text("page.md", text)) == []
     assert "Verdicts: 0 ok, 0 MISSED, 0 unclear" in text
     assert "Not measured in `requests`: cannot read 'b.log' x(y)" in text
+
+
+def test_a_resumed_run_measures_only_what_is_missing_and_names_each_commit(tmp_path, monkeypatch):
+    def run(commit, result, *words):
+        measured = []
+        monkeypatch.setattr(bench, "measure", lambda benchmark, _: measured.append(benchmark.name) or result)
+        monkeypatch.setattr(bench.versions, "last_source_commit", lambda: commit)
+        monkeypatch.setattr("sys.argv", ["bench", *words])
+        bench.main()
+        return measured
+
+    monkeypatch.setattr(os, "environ", dict(os.environ))
+    monkeypatch.setattr(bench, "RESULTS", tmp_path / "latest.json")
+    monkeypatch.setattr(bench, "DOCUMENT", tmp_path / "page.md")
+    run("first", Measured({"checkout": [123], "release": [456]}), "grading")
+    run("broken", Measured(errors={"": "no docker"}), "--resume", "up")
+    assert set(run("last", Measured(), "--resume", "--docs")) == set(bench.BENCHMARKS) - {"grading"}
+    assert "the source of first and last for" in bench.DOCUMENT.read_text()
+    assert "| 123 s | 456 s |" in bench.DOCUMENT.read_text()
 
 
 def test_the_links_of_the_generated_page_lead_somewhere():

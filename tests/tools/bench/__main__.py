@@ -41,6 +41,27 @@ ALIASES = {
 STYLES = {MISSED: "red", NOT_MEASURED: "red", UNCLEAR: "yellow"}
 
 
+class Progress(msgspec.Struct):
+    """What a run has measured so far. It is saved after each benchmark, since a whole run takes hours."""
+
+    machine: dict[str, str]
+    results: dict[str, Measured] = {}
+    took_s: dict[str, float] = {}
+    """By benchmark, like the next field."""
+    commits: dict[str, str] = {}
+
+    def missing(self) -> list[str]:
+        """Return the benchmarks that have not run, or have had an error."""
+        return [name for name in BENCHMARKS if name not in self.commits or self.results[name].errors]
+
+    def facts(self) -> dict[str, str]:
+        """Return what the page says about the run."""
+        return self.machine | {
+            "minutes": f"{sum(self.took_s.values()) / 60:.0f}",
+            "commits": " and ".join(dict.fromkeys(self.commits.values())),
+        }
+
+
 @cache
 def release_error() -> str:
     """Make both versions ready, once. Return why that failed, or ""."""
@@ -78,7 +99,10 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--docs", action="store_true", help="run all, and write docs/reference/benchmarks.md")
     parser.add_argument("--rounds", type=int, help="exactly this many rounds, however long they take")
     parser.add_argument("--brief", action="store_const", const=1, dest="rounds", help="one round")
+    parser.add_argument("--resume", action="store_true", help="keep the results of the last run, and go on")
     chosen = parser.parse_args()
+    if chosen.resume and not RESULTS.exists():
+        parser.error(f"there is no run to resume in {RESULTS}: leave out --resume")
     chosen.only = list(dict.fromkeys(new for name in chosen.only for new in ALIASES.get(name, (name,))))
     if unknown := [name for name in chosen.only if name not in BENCHMARKS]:
         parser.error(f"there is no benchmark {unknown[0]}: choose from {', '.join(BENCHMARKS)}")
@@ -91,24 +115,28 @@ def arguments() -> argparse.Namespace:
 
 def main() -> int:
     """Run what the command line asks for, and return the exit code."""
-    chosen, facts, begun = arguments(), page.machine(), time.monotonic()
+    chosen = arguments()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     os.environ.pop("PYTHONPATH", None)  # it would give both versions the same code
     console = Console(markup=False, emoji=False, width=None if sys.stdout.isatty() else 180)
     RESULTS.parent.mkdir(exist_ok=True)
-    results: dict[str, Measured] = {}
-    for name in chosen.only or BENCHMARKS:
-        console.print(f"{time.monotonic() - begun:4.0f} s: measuring {name} ...")
+    progress = Progress(page.machine())
+    if chosen.resume:
+        progress = msgspec.json.decode(RESULTS.read_bytes(), type=Progress)
+    results = progress.results
+    for name in chosen.only or progress.missing():
+        console.print(f"{sum(progress.took_s.values()):4.0f} s: measuring {name} ...")
+        begun = time.monotonic()
         results[name] = measure(BENCHMARKS[name], chosen.rounds)
+        progress.took_s[name] = time.monotonic() - begun
+        progress.commits[name] = versions.last_source_commit()
         show(console, BENCHMARKS[name], results[name])
-        RESULTS.write_bytes(msgspec.json.format(msgspec.json.encode({"machine": facts, "results": results})))
-    took_s = time.monotonic() - begun
+        RESULTS.write_bytes(msgspec.json.format(msgspec.json.encode(progress)))
     verdicts = [row.verdict(results[name]) for name in results for row in BENCHMARKS[name].rows]
-    console.print(f"{took_s:4.0f} s: {page.summary(verdicts)}")
+    console.print(f"{sum(progress.took_s.values()):4.0f} s: {page.summary(verdicts)}")
     if chosen.docs:
         options = f" with `--rounds {chosen.rounds}`" if chosen.rounds else ""
-        facts |= {"minutes": f"{took_s / 60:.0f}", "options": options}
-        DOCUMENT.write_text(page.page(SECTIONS, results, facts))
+        DOCUMENT.write_text(page.page(SECTIONS, results, progress.facts() | {"options": options}))
     return int(MISSED in verdicts or NOT_MEASURED in verdicts)
 
 

@@ -33,8 +33,8 @@ On another machine, the values may be anywhere from half to twice as large.
 
 ## Method
 
-[`make bench`](../../tests/tools/bench/README.md){{options}} wrote this page in one run. It began on {{date}}
-at a load average of {{load}}, and took {{minutes}} minutes. {{summary}}
+[`make bench`](../../tests/tools/bench/README.md){{options}} wrote this page. It began on {{date}} at a load
+average of {{load}}, and measured the source of {{commits}} for {{minutes}} minutes. {{summary}}
 
 Absolute times depend on the machine and its load. Each row therefore gives the ratio of Shoal's value to a
 baseline, which is another tool, Shoal in another setup, or the release {RELEASE_VERSION}. To guard against
@@ -96,7 +96,7 @@ def _section(section: Section, results: dict[str, Measured]) -> Iterator[str]:
 
 
 def page(sections: Sequence[Section], results: dict[str, Measured], facts: dict[str, str]) -> str:
-    """Return the page. ``facts`` are those of machine(), and the run's minutes and options."""
+    """Return the page. ``facts`` are those of machine(), and the run's minutes, commits and options."""
     benchmarks = [benchmark for section in sections for benchmark in section.benchmarks]
     verdicts = (row.verdict(results[benchmark.name]) for benchmark in benchmarks for row in benchmark.rows)
     lines = (line for section in sections for line in _section(section, results))

@@ -17,6 +17,7 @@ from tests.tools.bench import cpu
 from tests.tools.bench.figures import Figures, Ways
 
 RELEASE_VERSION, RELEASE_COMMIT = "0.5.0", "b9ef8d5d"
+PACKAGES = "shoal", "node", "kvstore"
 HERE = Path(__file__).resolve().parent
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "shoal-bench"
 
@@ -61,15 +62,20 @@ class Version:
 
     def compile(self) -> None:
         """Cache the bytecode, so that no round pays for it."""
-        self.run(
-            "python", "-m", "compileall", "-q", *(self.root / top for top in ("shoal", "node", "kvstore"))
-        )
+        self.run("python", "-m", "compileall", "-q", *(self.root / top for top in PACKAGES))
         self.run(
             "shoal", "sim", self.root / "examples/partition.yaml"
         )  # it imports the packages of the .venv
 
 
 CHECKOUT, RELEASE = Version(HERE.parents[2]), Version(CACHE / RELEASE_COMMIT)
+
+
+def last_source_commit() -> str:
+    """Return the last commit that changed the checkout's source, with a mark if it has changed since."""
+    commit = run("git", "log", "-1", "--format=%h", "--", *PACKAGES, cwd=CHECKOUT.root).strip()
+    has_changed = run("git", "status", "--porcelain", "--", *PACKAGES, cwd=CHECKOUT.root)
+    return f"{commit} (modified)" if has_changed else commit
 
 
 def prepare(version: Version) -> None:
