@@ -31,8 +31,6 @@ def members_of_result(owner, name, listed):
     for kind in set(classes_in(hint)) - listed:
         for member in attributes(kind):
             value = getattr(kind, member, None)
-            if inspect.ismethod(value):
-                continue  # a class method, with which Shoal makes the object
             yield from under((member,), parameters(value) if inspect.isroutine(value) else ())
             yield from under((member,), members_of_result(kind, member, {*listed, kind}))
 

@@ -3586,7 +3586,12 @@ returned:
       workload:
         finish: &id052
           .: [allows, as_json, began, confirmed, doubled, ended, lost, model, name, notes, sentence, verdict]
-          anomalies: [is_forbidden, links, name, sentence, transactions]
+          anomalies:
+            .: [is_forbidden, links, name, sentence, transactions]
+            of:
+              ():
+                anomaly: ['#1', required]
+                levels: ['#2', required]
           basis: [containers, down, every_s, has_final_reads, has_leftovers, is_excused, isolation, may_differ, not_recovered, settle_s, stopped, unsettled]
           operations: [argument, began, client, container, ended, function, has_values, is_lost, is_unreadable, key, kind, outcome, phase, result, said, to_judge_operation,
             value, values]

@@ -11,6 +11,8 @@ from pathlib import Path
 import pytest
 
 import shoal.judge
+from shoal.judge.isolation.anomalies import Anomaly
+from shoal.scenario.results.workload_result import AnomalyResult
 from tests.promises.baseline import BASELINE, broken, read, write
 from tests.promises.returned import returned
 from tests.promises.surface import TAUGHT
@@ -40,7 +42,16 @@ def test_methods_that_only_the_release_0_5_lacked_are_back():
     assert {
         ("shoal", "play", "workloads", "operations", "judged"),
         ("shoal", "play", "guest", "difference", "()", "wanted", "#1"),
+        ("shoal", "play", "workloads", "anomalies", "of", "()", "level"),
     } <= set(returned({}))
+
+
+@pytest.mark.parametrize(("level", "is_forbidden"), [("serializable", True), ("read-committed", False)])
+def test_an_anomaly_takes_one_level_or_several(level, is_forbidden):
+    skew = Anomaly("G2-item", "write skew", ())
+    result = AnomalyResult.of(skew, levels=[level])
+    assert result.is_forbidden == is_forbidden
+    assert AnomalyResult.of(skew, level) == AnomalyResult.of(skew, level=level) == result
 
 
 def test_the_baseline_has_the_fields_of_every_command_with_json():
