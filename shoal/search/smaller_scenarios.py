@@ -195,10 +195,8 @@ class ScenarioShrinker(BaseShrinker[Scenario, Result]):
 
     def _round_fault_times(self, scenario: Scenario) -> Scenario:
         for number in self._shrinkable_faults(scenario):
-            for field in ("at", "lasts"):
-                value = getattr(scenario.timeline[number], field, None)
-                if value is None:
-                    continue
+            step = scenario.timeline[number]
+            for field, value in (("at", step.at), ("lasts", model.fault_duration_of(step))):
                 for rounder in _rounded_down_times(value):
                     changed = _with_changed_step(scenario, number, **{field: rounder})
                     if self._still_fails(changed):

@@ -14,11 +14,10 @@ from shoal.judge.printed import compile_pattern
 from shoal.scenario.schema import model
 from shoal.scenario.schema.background import ScenarioWatch
 from shoal.scenario.schema.step import Step
+from shoal.scenario.schema.step_keys import container_fields_of, node_fields_of
 
 BUSIEST = "busiest"
 """`busiest=a,b,c` needs no watch: it is the one of these that sends the most packets."""
-CONTAINER_FIELDS = ("container", "containers", "to", "source")
-NODE_FIELDS = ("node", "nodes", "on", "peers", "groups")
 AnyStep = TypeVar("AnyStep", bound=Step)
 
 
@@ -48,7 +47,7 @@ def _flatten_names(value: object) -> Iterator[str]:
 
 def roles_of(step: Step) -> list[str]:
     """Return the roles, such as `role=master`, that a step uses in place of container or node names."""
-    values = tuple(getattr(step, field, None) for field in (*CONTAINER_FIELDS, *NODE_FIELDS))
+    values = (*container_fields_of(step).values(), *node_fields_of(step).values())
     return [*dict.fromkeys(filter(is_role, _flatten_names(values)))]
 
 
@@ -59,8 +58,8 @@ def with_resolved_roles(step: AnyStep, holders: Mapping[str, tuple[str, str]]) -
     `role=master` from a list of all servers. Raises RoleNotResolved if a list becomes empty.
     """
     changes: dict[str, Any] = {}
-    for fields, place in ((CONTAINER_FIELDS, 0), (NODE_FIELDS, 1)):
-        values = {field: value for field in fields if (value := getattr(step, field, None))}
+    for fields, place in ((container_fields_of(step), 0), (node_fields_of(step), 1)):
+        values = {field: value for field, value in fields.items() if value}
         names = {
             role: holders[role][place] for role in _flatten_names(tuple(values.values())) if is_role(role)
         }

@@ -9,7 +9,8 @@ from typing import TypeAlias
 
 from shoal.scenario.schema import model, swarm_steps
 from shoal.scenario.schema.crash_point import CrashPoint
-from shoal.scenario.schema.step import Step
+from shoal.scenario.schema.fault_steps import PartitionStep
+from shoal.scenario.schema.step import FaultStep, Step
 
 StepWithContainer: TypeAlias = (
     model.LifecycleStep
@@ -22,8 +23,12 @@ StepWithContainer: TypeAlias = (
     | model.ConnectStep
     | model.DisconnectStep
 )
+StepWithContainers: TypeAlias = FaultStep | model.LifecycleStep | model.WaitStep
 StepWithNode: TypeAlias = (
     model.LifecycleStep | model.DiskStep | swarm_steps.UpdateNodeStep | swarm_steps.RemoveNodeStep
+)
+StepWithOn: TypeAlias = (
+    FaultStep | model.ExpectStep | model.CreateNetworkStep | model.RemoveNetworkStep | swarm_steps.SwarmStep
 )
 StepWithService: TypeAlias = (
     model.ExpectStep
@@ -69,6 +74,27 @@ def name_of(step: Step) -> str:
 def source_of(step: Step) -> str:
     """Return the container from which an `expect` step sends its requests (the key `from`)."""
     return step.source if isinstance(step, model.ExpectStep) else ""
+
+
+def container_fields_of(step: Step) -> dict[str, object]:
+    """Return the values of all fields that can name existing containers."""
+    return {
+        "container": container_of(step),
+        "containers": step.containers if isinstance(step, StepWithContainers) else (),
+        "to": step.to if isinstance(step, FaultStep | model.ExpectStep) else (),
+        "source": source_of(step),
+    }
+
+
+def node_fields_of(step: Step) -> dict[str, object]:
+    """Return the values of all fields that can name nodes."""
+    return {
+        "node": node_of(step),
+        "nodes": step.nodes if isinstance(step, model.LifecycleStep) else (),
+        "on": step.on if isinstance(step, StepWithOn) else (),
+        "peers": step.peers if isinstance(step, FaultStep) else (),
+        "groups": step.groups if isinstance(step, PartitionStep) else (),
+    }
 
 
 def expected_error_of(step: Step) -> str:

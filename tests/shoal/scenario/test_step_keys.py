@@ -33,6 +33,14 @@ def test_a_key_is_read_from_exactly_the_steps_that_have_it(key):
         assert bool(READERS[key](step)) == has_key, kind.__name__
 
 
-def test_the_keys_that_can_name_a_role_exist():
-    known = {field.name for own in FIELDS.values() for field in own}
-    assert {*roles.CONTAINER_FIELDS, *roles.NODE_FIELDS} <= known
+@pytest.mark.parametrize(
+    ("keys", "name"), [("container containers to source", "db"), ("node nodes on peers groups", "node-2")]
+)
+def test_a_role_is_resolved_in_every_key_that_names_a_container_or_node(keys, name):
+    for kind, own in FIELDS.items():
+        required = {field.name: 1 for field in own if field.required}
+        for key in {field.name for field in own if field.type not in DEFINITIONS} & set(keys.split()):
+            step = kind(**required | {key: "role=master"})
+            assert roles.roles_of(step) == ["role=master"], (kind.__name__, key)
+            resolved = roles.with_resolved_roles(step, {"role=master": ("db", "node-2")})
+            assert resolved == kind(**required | {key: name})
