@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
+import time
 from pathlib import Path
 
 import pytest
 
 from tests.checks.markdown import PAGES, ROOT
+from tests.support.waiting import TIMEOUT_S
 from tests.tools.samples import pictures, shell
 from tests.tools.samples.declarations import SampleError, Script, problems, samples
 
@@ -52,7 +56,12 @@ def test_a_typed_sample_is_refused(block: str) -> None:
 
 @pytest.mark.parametrize(
     ("line", "error"),
-    [("keep: 7", "no further line"), ("kep: 5", "cannot have"), ("file: a b c", "no block has")],
+    [
+        ("keep: 7", "no further line"),
+        ("keep: (", "no regular expression"),
+        ("kep: 5", "cannot have"),
+        ("file: a b c", "no block has"),
+    ],
 )
 def test_a_wrong_declaration_is_refused(line: str, error: str) -> None:
     with pytest.raises(SampleError, match=error):
@@ -64,6 +73,26 @@ def test_a_wrong_declaration_is_refused(line: str, error: str) -> None:
 def test_a_run_hides_local_paths_and_must_end_as_declared() -> None:
     script = Script(("pwd", f"echo {ROOT}/docs {Path.home()}/.cache; false"), ("cd labs",), exit_code=1)
     assert shell.run(script) == ["~/shoal/labs\n", "~/shoal/docs ~/.cache\n"]
-    for wrong in (Script(("true",), exit_code=1), Script(("false", "false"), exit_code=1)):
+    for wrong in (
+        Script(("true",), exit_code=1),
+        Script(("false", "false"), exit_code=1),
+        Script(("true",), before=("false && true",)),
+    ):
         with pytest.raises(SampleError, match="the exit code is"):
             shell.run(wrong)
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("needs_root")
+def test_sigterm_leaves_no_process_and_no_folder(tmp_path: Path) -> None:
+    started, ended = tmp_path / "started", tmp_path / "ended"
+    slow_to_end = f"(trap 'sleep 2; mkdir -p ~/late {ended}' EXIT; ln -s ~ {started}; sleep 20); true"
+    program = f"from {shell.__name__} import *; exit_on_signals(); run({Script((slow_to_end,))!r})"
+    with subprocess.Popen([sys.executable, "-c", program], cwd=ROOT) as tool:
+        deadline = time.monotonic() + TIMEOUT_S
+        while tool.poll() is None and time.monotonic() < deadline:
+            if started.is_symlink():
+                tool.terminate()
+            time.sleep(0.1)
+    assert ended.exists()
+    assert not started.readlink().exists()

@@ -64,6 +64,7 @@ def main() -> int:
     files = selected([name for name in options.only if name != STALE])
     if os.geteuid():
         sys.exit("Run this as root: each sample gets a network namespace, in which all ports are free.")
+    shell.exit_on_signals()
     if missing := prepare_builtin_images(IMAGES_CACHE):  # samples have no network to get programs from
         sys.exit("; ".join(missing))
     only_stale, failed = STALE in options.only, []

@@ -99,6 +99,8 @@ def _sample(block: re.Match[str], page: str) -> Sample:
         key, _, value = line.partition(": ")
         if key not in KEYS or not value or (key == "exit" and (values[key] or not value.isdecimal())):
             raise SampleError(f'a sample cannot have the line "{line}"; see tests/tools/samples/README.md')
+        if key == "keep":
+            _parse_keep(value)  # refuses a mistake before the run
         settings.append((key, value))
         values[key].append(value)
     script = Script(
@@ -121,14 +123,22 @@ def _file(setting: str, page: str) -> tuple[str, str]:
     raise SampleError(f'no block has the words "{words}", for the file {name}')
 
 
+def _parse_keep(value: str) -> tuple[str, int]:
+    """Return the pattern, and how many lines after its match to show."""
+    counted = re.fullmatch(r"(.*) \+(\d+)", value)
+    pattern, following = (counted[1], int(counted[2])) if counted else (value, 0)
+    try:
+        re.compile(pattern)
+    except re.error as error:
+        raise SampleError(f'"{pattern}" is no regular expression: {error}') from None
+    return pattern, following
+
+
 def _choose(lines: Sequence[str], patterns: Sequence[str]) -> list[bool]:
     """Return for each line whether the patterns of `keep` select it."""
     kept: set[int] = set()
     end = 0
-    for pattern in patterns:
-        following = 0
-        if counted := re.fullmatch(r"(.*) \+(\d+)", pattern):
-            pattern, following = counted[1], int(counted[2])
+    for pattern, following in map(_parse_keep, patterns):
         first = next((index for index in range(end, len(lines)) if re.search(pattern, lines[index])), None)
         if first is None:
             raise SampleError(f'no further line matches "{pattern}" in:\n' + "\n".join(lines))

@@ -12,6 +12,7 @@ from playwright.sync_api import expect
 from tests.shoal.web.browser import address_in, headline, opened
 from tests.tools.samples.pictures import FOLDER
 
+REPORT_WIDTH, MARGIN = 1000, 12
 TRAFFIC_MS = 8000
 """How long packets fill the timeline, before the fault and during it."""
 
@@ -31,9 +32,12 @@ def live_page() -> None:
 
 def report() -> None:
     with opened(Path("run.html").resolve().as_uri()) as page:
-        page.set_viewport_size({"width": 1000, "height": 815})
+        page.set_viewport_size({"width": REPORT_WIDTH, "height": 2000})
         expect(page.get_by_text("confirmed writes were lost").first).to_be_visible()
-        page.screenshot(path=FOLDER / "report.png")
+        # The texts above this chart vary in length, so a fixed height would cut through a line.
+        roles = page.get_by_role("group", name="Roles and states").bounding_box()
+        shown = {"x": 0, "y": 0, "width": REPORT_WIDTH, "height": roles["y"] + roles["height"] + MARGIN}
+        page.screenshot(path=FOLDER / "report.png", clip=shown)
 
 
 if __name__ == "__main__":
