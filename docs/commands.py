@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import product
 from pathlib import Path
 
 import click
@@ -26,11 +27,13 @@ def _rows(parent: click.Context, name: str) -> Iterator[str]:
             yield from _rows(context, subcommand)
         return
     arguments = [piece for piece in command.collect_usage_pieces(context) if piece != command.options_metavar]
-    usage = " ".join([context.command_path, *arguments]).replace("|", " or ")
+    # Each alternative gets a form of its own, because a "|" would end the cell.
+    forms = product([context.command_path], *(piece.strip("{}").split("|") for piece in arguments))
+    usage = ", ".join(f"`{' '.join(form)}`" for form in forms)
     summary = " ".join((command.help or "").partition("\n\n")[0].split())
     options = [option for option in command.params if isinstance(option, click.Option) and not option.hidden]
     flags = [flag for option in options for flag in (*option.opts, *option.secondary_opts)]
-    yield f"| `{usage}` | {summary} | {' '.join(f'`{flag}`' for flag in flags if flag.startswith('--'))} |"
+    yield f"| {usage} | {summary} | {' '.join(f'`{flag}`' for flag in flags if flag.startswith('--'))} |"
 
 
 def with_current_tables(page: str) -> str:

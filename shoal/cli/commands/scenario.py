@@ -110,7 +110,7 @@ def list_steps(as_json: bool) -> None:
 @command.command("list-invariants")
 @json_option
 def list_invariants(as_json: bool) -> None:
-    """List the invariants that Shoal checks in every run."""
+    """List the invariants: the rules that must always hold in Shoal's swarm."""
     from shoal.scenario.invariants.catalogue import KINDS
 
     rows = [(kind.name, kind.description) for kind in KINDS]
