@@ -38,6 +38,13 @@ def test_one_run_names_only_a_fault_that_fits_the_loss(behaviour, named):
     assert store_with_three_kills(behaviour).named_by_evidence() == named
 
 
+def test_a_loss_after_the_end_of_a_fault_does_not_clear_that_fault():
+    store = store_with_three_kills("forgets later")
+    with store.installed():
+        message = play(parse(store.scenario())).result.verdict.findings[0].sentence
+    assert "An earlier fault may have prepared it" in message
+
+
 def test_a_loss_that_only_coincides_with_a_kill_is_not_blamed_on_it():
     store = store_with_three_kills("forgets by itself")
     store.by_itself_s = 3.5

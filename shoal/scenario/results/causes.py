@@ -97,6 +97,8 @@ def with_cause_from_evidence(result: Result, printed: Sequence[Line]) -> Result:
             remark += ". One run cannot rule out a coincidence"
         return with_cause(result, harm, suspects[0], remark, printed)
     remark = f"{describe_period(harm)}, with {counted(len(suspects), 'fault')} in that time"
+    if any(fault.ended < harm.since for fault in faults):  # such as a partition that has left two leaders
+        remark += ". An earlier fault may have prepared it"
     return with_cause(result, harm, None, f"{remark}. This run does not show the cause", printed)
 
 
