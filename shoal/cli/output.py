@@ -129,11 +129,11 @@ def warn_of_slow_path(cluster: Cluster, *, is_plain_loss: bool = False) -> None:
     if cluster.is_simulated:
         return
     if is_plain_loss:
-        click.echo("Under loss, large transfers leave the fast path, and are slower now.", err=True)
-    else:
         click.echo(
-            "Captured or faulted traffic leaves the fast path: large transfers are slower now.", err=True
+            "While the loss lasts, large transfers are slower than the loss alone would make them.", err=True
         )
+    else:
+        click.echo("While a fault or a capture lasts, Shoal forwards large transfers more slowly.", err=True)
 
 
 def print_next_step(command: str, why: str = "") -> None:

@@ -150,7 +150,7 @@ def test_what_it_says_and_what_comes_next(shoal: Shoal) -> None:
     done = shoal("loss", "10%", "--on", "node-1", "--for", "1m")
     assert re.fullmatch(
         r"10% of packets are lost on node-1 for 1m \(fault [a-z0-9]{4}\)\.\n"
-        r"Under loss, large transfers leave the fast path, and are slower now\.\n"
+        r"While the loss lasts, large transfers are slower than the loss alone would make them\.\n"
         r"Next: shoal chaos heal --name e2e  \(to end it now; it also ends by itself\)\n",
         done.stderr,
     )

@@ -53,7 +53,7 @@ class Shoal:
         """It captures on so many nodes when this returns."""
         process = self.start("capture", *arguments, "-w", str(path))
         assert process.stderr is not None
-        assert "large transfers are slower now" in process.stderr.readline()
+        assert "forwards large transfers more slowly" in process.stderr.readline()
         for _ in range(nodes):
             line = process.stderr.readline()
             assert line.startswith("capturing on node-"), line + process.stderr.read()

@@ -109,7 +109,7 @@ def command(
     shoal try --service db --fail-on warnings -- ./smoke.sh
 
     Shoal reads the calls between the services, breaks services and single calls while COMMAND runs, and
-    reports what control experiments confirm. Exit code 0: passed; 1: failed; 2: invalid input; 3: undecided.
+    reports each weakness with its evidence. Exit code 0: passed; 1: failed; 2: invalid input; 3: undecided.
     """
     from shoal.cli.try_runs import TryRunner, create_experiment_planner
     from shoal.scenario.planner.options import TryCommandOptions

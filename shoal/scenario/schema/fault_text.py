@@ -57,12 +57,15 @@ def describe_active_fault(seen: ActiveFault, *, in_words: bool = False) -> str:
 
 
 def describe_scope(step: FaultStep) -> str:
-    """Describe the traffic that a step selects: " on node-1 towards node-2 (data)"."""
+    """Describe the traffic that a step selects: " between node-1 and node-2 (data)"."""
     on = f" on {','.join(step.on)}" if step.on else ""
     peers = f" towards {','.join(step.peers)}" if step.peers else ""
+    hosts = on + peers
+    if on and peers and step.direction == Direction.BOTH:  # "towards" would suggest one direction
+        hosts = f" between {','.join(step.on)} and {','.join(step.peers)}"
     planes = f" ({', '.join(step.planes)})" if step.planes else ""
     networks = f" in {','.join(step.networks)}" if step.networks else ""
-    return f"{on}{peers}{_describe_packet_filter(step)}{networks}{planes}{_describe_direction(step)}"
+    return f"{hosts}{_describe_packet_filter(step)}{networks}{planes}{_describe_direction(step)}"
 
 
 def _describe_direction(scope: Scope | FaultStep) -> str:

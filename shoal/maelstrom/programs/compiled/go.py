@@ -32,7 +32,7 @@ from shoal.simulator.kernel.folders import chown_to_program_user
 SHIM = Path(__file__).with_name("shim.go")
 VERSION_MIN = (1, 25)
 """The first version with testing/synctest."""
-OTHERWISE = "or build the program yourself, and name the result: it then runs in real time"
+OTHERWISE = "or compile your program yourself and give Shoal the executable, which then runs in real time"
 OFFLINE = {"GOTOOLCHAIN": "local", "GOPROXY": "off", "CGO_ENABLED": "0", "GOENV": "off", "GOWORK": "off"}
 USUAL_PACKAGES = ("bufio", "context", "encoding/json", "log", "maps", "math/rand", "math/rand/v2", "sort")
 """These and their imports are compiled once for all builds in jails."""
