@@ -55,7 +55,7 @@ RUN if [ "$USER_ID" -eq 0 ] || [ "$GROUP_ID" -eq 0 ]; then \
     && echo 'PATH=/var/lib/shoal/venv/bin:/opt/shoal/bin:$PATH:/usr/sbin' >/etc/profile.d/shoal.sh
 # Until `shoal env` names another host, docker commands go to node-1. crun needs a runtime directory.
 ENV PATH=/var/lib/shoal/venv/bin:/opt/shoal/bin:/usr/local/bin:/usr/bin:/usr/sbin LANG=C.UTF-8 \
-    BASH_ENV=/etc/shoal-console.sh SHOAL_HOME=/var/lib/shoal/clusters \
+    BASH_ENV=/etc/shoal-console.sh SHOAL_HOME=/var/lib/shoal/clusters SHOAL_IN_IMAGE=1 \
     DOCKER_HOST=unix:///var/lib/shoal/clusters/default/node-1/docker.sock DOCKER_BUILDKIT=0 XDG_RUNTIME_DIR=/tmp
 USER shoal
 WORKDIR /files

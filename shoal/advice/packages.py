@@ -56,6 +56,8 @@ PROGRAMS = {package: names.program for package, names in PACKAGES.items()}
 """The program to look for, by its package."""
 WITHOUT_DOCKER_CLI = ("bullseye", "bookworm")
 """Debian 11 and 12 have the docker command only in docker.io, as Ubuntu does."""
+IN_IMAGE = "SHOAL_IN_IMAGE"
+"""The variable that deploy/Dockerfile sets. Its containers are read-only, and have no sudo."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,9 +111,14 @@ class LinuxDistribution:
 def install_command(*packages: str, again: bool = False, system: LinuxDistribution | None = None) -> str:
     """Return the shell command that installs ``packages``, such as "sudo apt install crun".
 
-    If ``again`` is true, the command reinstalls them. If the distribution is unknown, the result is a
-    sentence that tells the user which programs to install.
+    If ``again`` is true, the command reinstalls them. If the distribution is unknown, or Shoal runs in its
+    own image, the result is a sentence that tells the user what to do.
     """
+    if system is None and os.environ.get(IN_IMAGE):
+        return (
+            f'add "{" ".join(packages)}" to APT_PACKAGES in the file .env next to Shoal\'s compose.yaml, '
+            'and run "docker compose up --wait --build" on your machine'
+        )
     system = system or LinuxDistribution.current()
     if system.family == "fedora":
         return (

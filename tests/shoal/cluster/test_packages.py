@@ -12,6 +12,7 @@ from shoal.advice import packages
 from shoal.advice.packages import LinuxDistribution, install_command
 from shoal.guest.kernel.build import TOOLS
 from shoal.node.edge.builtin_images.tools import NETWORK_TOOLS
+from tests.support.sources import ROOT
 
 DEBIAN_12 = {"ID": "debian", "VERSION_CODENAME": "bookworm"}
 DEBIAN_13 = {"ID": "debian", "VERSION_CODENAME": "trixie"}
@@ -83,3 +84,12 @@ def test_every_advised_package_has_its_names():
     named = re.findall(r"""(?:install_command\(|download_program\(\s*"[^"]+", )["']([\w.-]+)""", source)
     advised = {*named, *TOOLS.values(), *NETWORK_TOOLS.values()}
     assert advised - packages.PACKAGES.keys() == {"docker-compose-v2"}  # which only Ubuntu is told
+
+
+def test_in_shoals_image_the_advice_is_a_setting_because_there_is_no_sudo(monkeypatch):
+    monkeypatch.setenv("SHOAL_IN_IMAGE", "1")
+    assert install_command("rustc", "gcc") == (
+        'add "rustc gcc" to APT_PACKAGES in the file .env next to Shoal\'s compose.yaml, '
+        'and run "docker compose up --wait --build" on your machine'
+    )
+    assert "SHOAL_IN_IMAGE=1" in (ROOT / "deploy/Dockerfile").read_text()
