@@ -175,10 +175,13 @@ class Adversary:
 
     def choose_delivery_delays(
         self, message: Message, source: str, delay_s: float, is_between_nodes: bool
-    ) -> Sequence[DeliveryDelay]:
-        """Choose a message's delivery times at random: none if it is lost, and two if it is duplicated."""
+    ) -> Sequence[DeliveryDelay] | None:
+        """Choose a message's delivery times at random: none if it is lost, and two if it is duplicated.
+
+        Return None if a search takes the message, which then drops or delivers it itself.
+        """
         if self.search and self.search.intercepts(message, source):
-            return ()
+            return None
         if not self.left_s:
             return (DeliveryDelay(delay_s),)
         if is_client(source) or is_client(message.dest):

@@ -30,8 +30,6 @@ LINES_SHOWN, LINES_DRAWN = 25, 2_000
 """The maximum number of lines in the excerpt, and in the whole diagram on the page."""
 TEXT_CHARACTERS, LONG_CHARACTERS = 90, 1_000
 """How many characters of a message are shown in the terminal, and on the page."""
-ON_THE_WAY_S = 0.2
-"""A message sent within this time before the end of a run counts as in flight, not as lost."""
 LATE_S = 0.25
 """A message that takes longer than this is annotated with its arrival time."""
 REACTION_S = 0.005
@@ -69,7 +67,6 @@ class RunSequenceDiagram:
         self._faults, self._messages = result.faults, transcript.messages_in_time_order()
         self._nodes = settings.options.nodes
         self._is_fate_known = result.clock != IN_CONTAINERS
-        self._last_s = self._messages[-1].at if self._messages else 0.0
         exchanges = pair_requests_with_responses(self._messages, settings, result)
         self._requests = {exchange.request: exchange for exchange in exchanges}
         finding, logs = result.earliest_finding, transcript.log_lines()
@@ -149,7 +146,7 @@ class RunSequenceDiagram:
         for message in [
             message for message in self._messages if message.at <= self.until_s and not message.copies
         ][-count:]:
-            fate = "" if self._has_arrived(message) else f" ({self._describe_loss(message)})"
+            fate = "" if self._has_arrived(message) else f" ({_describe_missing([message], 1)})"
             text = _truncate(message.text, TEXT_CHARACTERS) + fate
             rows.append(
                 (
@@ -220,8 +217,7 @@ class RunSequenceDiagram:
         if lost := [
             message for message in (first, *others) if message.target and not self._has_arrived(message)
         ]:
-            some = f" to {', '.join(message.target for message in lost)}" if len(lost) <= len(others) else ""
-            remarks.insert(0, self._describe_loss(first) + some)
+            remarks.insert(0, _describe_missing(lost, 1 + len(others)))
             remarks.append(self._describe_retries(lost))
         if others:  # in a terminal, the arrows alone could be those of a relay
             targets = ", ".join(message.target for message in (first, *others))
@@ -321,8 +317,18 @@ class RunSequenceDiagram:
         )
         return is_unseen or message.arrived_at is not None
 
-    def _describe_loss(self, message: TranscriptEntry) -> str:
-        return "not there when the run ends" if message.at > self._last_s - ON_THE_WAY_S else "lost"
+
+def _describe_missing(missing: Sequence[TranscriptEntry], sent: int) -> str:
+    """Say why messages have not arrived. Name the receivers, unless all ``sent`` messages share one fate."""
+    lost = [message.target for message in missing if message.is_dropped]
+    late = [message.target for message in missing if not message.is_dropped]
+    remarks = []
+    if lost:
+        remarks.append("lost" if len(lost) == sent else f"lost to {', '.join(lost)}")
+    if late:
+        some = "" if len(late) == sent else f", to {', '.join(late)}"
+        remarks.append(f"still on its way when the run ends{some}")
+    return "; ".join(remarks)
 
 
 def _choose_excerpt(

@@ -115,14 +115,14 @@ class Network:
         self.sent_between_nodes = 0
         """The count of messages among nodes, and between nodes and services."""
         self.watch: Callable[[str, Message], None] = lambda event, message: None
-        """Called with "send" or "recv" for each message. With "send", ``src`` is the real sender."""
+        """Called with "send", and then "recv" or "drop". With "send", ``src`` is the real sender."""
         self.before_delivery: Callable[[Message], None] = lambda message: None
         """Called just before a receiver gets a message."""
         self.meets: Callable[[MessageFate, Link], None] = lambda fate, link: None
         """Called wherever a fault can touch a message."""
         self.gives_up: Callable[[str], None] = lambda reason: None
         """Called at MESSAGES_MAX, which is Shoal's limit and no mistake of the program."""
-        self.arrivals: Callable[[Message, str, float, bool], Sequence[DeliveryDelay]] = (
+        self.arrivals: Callable[[Message, str, float, bool], Sequence[DeliveryDelay] | None] = (
             _deliver_without_extra_delay
         )
         """Changes the delay of a message, as ``Adversary.choose_delivery_delays`` does."""
@@ -191,6 +191,8 @@ class Network:
         if source in self.nodes and destination in self.nodes:
             self._kept.append((message, source))
             copies = self._random_delivery_count((source, destination))
+        if not copies and self.carries_nodes:
+            self.watch("drop", message)
         for _ in range(copies):
             self._deliver_after(max(SHORTEST_S, self._latency.sample_s(self._rng)), message, source)
         return None
@@ -211,7 +213,11 @@ class Network:
 
     def _deliver_after(self, seconds: float, message: Message, source: str) -> None:
         is_between_nodes = source in self.nodes and message.dest in self.nodes
-        for arrival in self.arrivals(message, source, seconds, is_between_nodes):
+        if (arrivals := self.arrivals(message, source, seconds, is_between_nodes)) is None:
+            return
+        if not arrivals:
+            self.watch("drop", message)
+        for arrival in arrivals:
             clock = arrival.clock or self._clock
             clock.call_at(clock.now() + arrival.delay_s, lambda: self.deliver(message, source))
 
@@ -224,6 +230,8 @@ class Network:
             self.before_delivery(message)
             self.watch("recv", message)
             receive(message)
+        else:
+            self.watch("drop", message)
 
     def _count_message(self, source: str) -> None:
         """Count a message from a node or service, in total and for the current second."""

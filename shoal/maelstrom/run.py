@@ -59,7 +59,7 @@ class MaelstromRunCallbacks:
     errors: Callable[[str, bytes], None] = lambda node, text: None
     """Called with a node's name and each chunk of its stderr."""
     messages: Callable[[str, Message], None] | None = None
-    """Called when a message is sent or delivered, like ``Network.watch``."""
+    """Called when a message is sent, delivered or dropped, like ``Network.watch``."""
     run_log: bool = False
     """Whether to fill in ``Result.run_log`` even if the run does not fail."""
     history: bool = False

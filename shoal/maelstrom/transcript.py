@@ -47,6 +47,8 @@ class TranscriptEntry:
     id: int = 0
     arrived_at: float | None = None
     arrivals: int = 0
+    is_dropped: bool = False
+    """Whether the message, or a copy of it, was lost to a fault or found no receiver."""
     copies: TranscriptEntry | None = None
     """The message of which this is a late copy."""
 
@@ -120,7 +122,7 @@ class Transcript:
             if event == "send":
                 self._record_send(message)
             else:
-                self._record_arrival(message)
+                self._record_fate(message, is_dropped=event == "drop")
             if other.messages is not None:
                 other.messages(event, message)
 
@@ -163,9 +165,12 @@ class Transcript:
         entry.id, (entry.msg_id, entry.in_reply_to) = message.id, ids
         (self.of_clients if is_client(message.src) or is_client(message.dest) else self.of_nodes).add(entry)
 
-    def _record_arrival(self, message: Message) -> None:
+    def _record_fate(self, message: Message, *, is_dropped: bool) -> None:
         entries = self.of_nodes if message.id in self.of_nodes.by_id else self.of_clients
         if (entry := entries.by_id.get(message.id)) is None:
+            return
+        if is_dropped:
+            entry.is_dropped = True
             return
         now = self._now()
         if entry.arrived_at is not None and now - entry.arrived_at > INSTANT_S:

@@ -115,6 +115,7 @@ class ScheduleInjector:
         if self._crash is None or (source, target) in self._network.cuts:
             return False
         if source != target and {source, target} <= nodes and {source, target} & self._cut:
+            self._network.watch("drop", message)
             return True
         key = source, target, str(message.body.get("type"))[:SHOWN_CHARACTERS]
         if (hold := self._holds.get(key)) and self._message_kinds(source, target):
@@ -134,6 +135,8 @@ class ScheduleInjector:
             self._holds[key] = _Hold(fault.until, [message])
         elif fault.kind == "repeat":
             self._repetitions[message.id] = _Repetition(message, source)
+        elif fault.kind == "drop":
+            self._network.watch("drop", message)
         return fault.kind in ("drop", "hold")
 
     def node_survives(self, node: str, *, has_saved: bool) -> bool:
