@@ -1,4 +1,4 @@
-"""Defines a lab: what a student gets, and what is checked. See docs/reference/course/teaching.md."""
+"""Defines a lab: what a student gets, and what is checked. See docs/reference/course/lab-format.md."""
 
 from __future__ import annotations
 
