@@ -12,6 +12,8 @@ from shoal.report.markup import Content, SafeHtml, document, section, tag
 
 MISTAKES_MAX = 10
 COLORS = {"passed": "good-soft", "failed": "bad-soft", "not checked": "faint"}
+VERDICTS = {"passed": "all checks passed", "failed": "some checks failed", "undecided": "undecided"}
+"""A bare "failed" would read as a failing grade, which only the teacher can give."""
 
 
 def _render_page(title: str, *content: Content) -> str:
@@ -42,7 +44,7 @@ def student_page(grade: Grade) -> str:
         )
         for number, mark in enumerate(grade.marks, 1)
     ]
-    about = tag("p", f"{grade.student}, seed {grade.seed}: {grade.verdict.word}", cls="about")
+    about = tag("p", f"{grade.student}, seed {grade.seed}: {VERDICTS[grade.verdict.word]}", cls="about")
     return _render_page(
         f"{grade.lab}: {'at least ' * grade.needs_review}{grade.points} of {grade.points_max} points",
         about,
@@ -111,7 +113,9 @@ def _student_row(link: str, grade: Grade) -> SafeHtml:
         for number, mark in enumerate(grade.marks, 1)
     ]
     student = tag("td", tag("a", grade.student, href=link))
-    points, verdict = ("", "needs review") if grade.needs_review else (str(grade.points), grade.verdict.word)
+    points, verdict = str(grade.points), VERDICTS[grade.verdict.word]
+    if grade.needs_review:
+        points, verdict = "", "needs review"
     if grade.real_programs:
         verdict += " (real programs)"
     return tag("tr", student, tag("td", points), tag("td", verdict), cells)

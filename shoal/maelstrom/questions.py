@@ -53,7 +53,7 @@ class ScriptedRequestRunner:
         self._history = history
         self._clock = clock
         self._new_client = new_client
-        self._unique_values: dict[str, str] = {}
+        self._unique_values: dict[str, tuple[str, float]] = {}
         """For each value of a `unique` field: which node returned it, and when."""
 
     async def send_and_check_requests(self, step: steps.Ask, nodes: Sequence[str]) -> None:
@@ -172,8 +172,12 @@ class ScriptedRequestRunner:
             value = canonical_json(answer[step.unique])
             if value in self._unique_values:
                 said = f"{node} gives the {step.unique} {value[:SHOWN_CHARACTERS]}"
-                return self._make_finding(WRONG, node, f"{said}, as {self._unique_values[value]}")
-            self._unique_values[value] = f"{node} did at {self._clock.now():.2f} s"
+                first_node, first_at = self._unique_values[value]
+                earlier_s = self._clock.now() - first_at
+                return self._make_finding(
+                    WRONG, node, f"{said}, as {first_node} did {earlier_s:.3f} s earlier"
+                )
+            self._unique_values[value] = node, self._clock.now()
         return None
 
     def _make_finding(self, kind: MaelstromKind, node: str, reason: str) -> Finding:

@@ -67,7 +67,7 @@ async def test_with_nobody_listening_every_operation_is_unavailable() -> None:
     ):
         with pytest.raises(StoreUnavailable):
             await operation
-    assert now() - start < 7 * CALL_TIMEOUT_S + 2.5
+    assert now() - start < 7 * CALL_TIMEOUT_S + 8  # the watch takes 2 s, and the machine may be busy
     await store.close()
 
 

@@ -117,6 +117,7 @@ def _grade_submissions(
     from shoal.course import formats, pages
     from shoal.course.classroom import describe_skipped_file
     from shoal.course.exports import find_submissions
+    from shoal.judge.values import counted
     from shoal.pools.dask_pool import dask_executor
 
     if folder.resolve() in (classroom.out.resolve(), classroom.out.resolve().parent):
@@ -141,8 +142,9 @@ def _grade_submissions(
         set_status_line("")
     grades = dict(sorted(grades.items()))
     remarks = classroom.write_class_summary(grades, submissions, strays)
+    unchanged = f"; {len(grades) - new} had not changed" if len(grades) > new else ""
     click.echo(
-        f"Graded {new} in {time.monotonic() - begun:.0f} s; {len(grades) - new} had not changed.", err=True
+        f"Graded {counted(new, 'submission')} in {time.monotonic() - begun:.0f} s{unchanged}.", err=True
     )
     if as_json:
         print_json(

@@ -52,6 +52,7 @@ def test_a_class_gets_points_reasons_and_the_same_bytes_twice(tmp_path: Path, do
     }
     copied = "eve: the answers for address, annex, gateway, subnet are those of Lovelace, Ada."
     assert copied in found["remarks"]
+    assert "<td>some checks failed</td>" in (out / "index.html").read_text()
     assert "2 of 4 in &quot;A sandbox without a network" in (out / "index.html").read_text()
     results = json.loads((out / "bob" / "results.json").read_text())
     assert [test["score"] for test in results["tests"]] == [1, 1, 1, 0]
@@ -84,7 +85,7 @@ def test_a_killed_grader_goes_on_where_it_was(tmp_path: Path, end: int) -> None:
             time.sleep(0.02)
         grader.send_signal(end)
     assert not (tmp_path / "grades" / "grades.csv").exists()
-    assert "; 0 had not changed" not in grade(tmp_path, "11")["told"]
+    assert "had not changed" in grade(tmp_path, "11")["told"]
     grade(tmp_path, "11", "--out", "whole")
     assert contents(tmp_path / "grades") == contents(tmp_path / "whole")
     (tmp_path / "class" / "s0" / "main.py").write_bytes(answer("11", "s0")["main.py"])
