@@ -7,6 +7,7 @@ import re
 import shlex
 import shutil
 import sys
+import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -51,7 +52,9 @@ class ExperimentProgressPrinter:
 
     def __init__(self) -> None:
         self._running = ""
-        self._position = ""
+        self._numbers: dict[str, int] = {}
+        """By the name of the experiment. An experiment that holds a reply finishes after later ones."""
+        self._count, self._ends_at = 0, 0.0
 
     def show_progress(self, text: str) -> None:
         set_status_line("")
@@ -59,16 +62,24 @@ class ExperimentProgressPrinter:
         set_status_line(self._running)
 
     def on_experiment_started(self, name: str, number: int, count: int, left_s: float) -> None:
-        self._position = f"[{number}/{count}, about {format_duration(max(10, round(left_s, -1)))} left]"
-        self._running = f"{self._position} {name}"
+        self._numbers[name] = number
+        self._count, self._ends_at = count, time.monotonic() + left_s
+        self._running = self._with_position(name)
         set_status_line(self._running)
 
     def on_experiment_finished(self, row: ExperimentResultRow) -> None:
         self._running = ""
-        self.show_progress(f"{self._position} {row.name}: {row.effect}")
+        self.show_progress(f"{self._with_position(row.name)}: {row.effect}")
 
     def on_finding(self, finding: TryFinding) -> None:
         self.show_progress(finding_headline(finding))
+
+    def _with_position(self, name: str) -> str:
+        if name not in self._numbers:  # a follow-up, which was not planned
+            return name
+        left_s = round(self._ends_at - time.monotonic(), -1)
+        left = f", about {format_duration(left_s)} left" if left_s > 0 else ""
+        return f"[{self._numbers[name]}/{self._count}{left}] {name}"
 
 
 def create_experiment_planner(

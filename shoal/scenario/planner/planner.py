@@ -181,7 +181,7 @@ class FaultExperimentRunner:
                 return
             if left_s < guesses_s[done]:
                 raise ExperimentsStopped(
-                    f"the time budget of {span(options.budget_s)} is spent: "
+                    f"the time budget of {span(options.budget_s)} allows no further experiment: "
                     "raise --budget, or choose with --service"
                 )
             left_s = min(left_s, sum(guesses_s[done:]))
@@ -195,6 +195,7 @@ class FaultExperimentRunner:
             try:
                 if not await _carry_out(trial):
                     self.recorder.take_off_plan(experiment.name)
+                    bench.say(f"{experiment.name}: skipped")
                     return
                 break
             except Inconclusive as error:

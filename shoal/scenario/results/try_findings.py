@@ -20,7 +20,11 @@ class FindingKind(NamedTuple):
 
 FINDING_KINDS = {
     "stays-broken": FindingKind("error", "Reconnect after every error, and release what a failed call held."),
-    "stale-address": FindingKind("error", "Resolve the name again for each new connection."),
+    "stale-address": FindingKind(
+        "error",
+        "Resolve the name again for each new connection. "
+        "In nginx, set `resolver 127.0.0.11 valid=5s`, and give `proxy_pass` a variable.",
+    ),
     "gives-up": FindingKind("error", "Retry without a limit, or exit so that the restart policy takes over."),
     "dead-connection": FindingKind("error", "Turn on TCP keepalive or heartbeats, or give reads a timeout."),
     "start-order": FindingKind("error", "Retry the first connection, or exit if it fails."),

@@ -42,7 +42,7 @@ def test_podman_is_asked_next_unless_the_user_has_chosen_an_engine(install, monk
     install(docker="echo permission denied >&2; exit 1", podman=HAS_IT)
     engines = LocalEngines(is_enabled=True)
     assert engines.find("mine:1").command == "podman"
-    assert engines.problems == ["No image is taken from docker: permission denied"]
+    assert engines.problems == ["Going on without the images of docker: permission denied"]
     monkeypatch.setenv("DOCKER_CONTEXT", "mine")
     assert find() is None
 

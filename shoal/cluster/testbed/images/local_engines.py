@@ -99,7 +99,7 @@ class LocalEngines:
                     raise LocalEngineError(last_line(done.stderr))
                 answering.append(command)
             except LocalEngineError as error:
-                self.problems.append(f"No image is taken from {command}: {error}")
+                self.problems.append(f"Going on without the images of {command}: {error}")
         return answering
 
 
