@@ -41,7 +41,8 @@ def run(*command, **options):
 
 
 def install(command, packages):
-    folder = cache() / "drivers" / f"{zlib.crc32(' '.join(packages).encode()):08x}"
+    inputs = " ".join([sys.version, *packages])  # pip chooses wheels and dependencies by Python's version
+    folder = cache() / "drivers" / f"{zlib.crc32(inputs.encode()):08x}"
     if not (folder / "ready").exists():
         run(*command, folder, *packages)
         (folder / "ready").touch()
