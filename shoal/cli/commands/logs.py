@@ -96,10 +96,10 @@ def _read_new_lines(hosts: list[Host], wanted: tuple[str, ...]) -> list[dict[str
 
 def _with_times(host: Host, lines: list[dict[str, Any]]) -> Iterator[tuple[float, dict[str, Any]]]:
     """Yield each line with its time on this machine's clock. Plain output has no time, and comes first."""
-    offset_s = host.clock.wall_offset_s()
     for line in lines:
         stamp = line["timestamp"]
-        yield datetime.fromisoformat(stamp).timestamp() + offset_s if stamp else -math.inf, line
+        written_at = datetime.fromisoformat(stamp).timestamp() if stamp else -math.inf
+        yield host.clock.local_wall_time(written_at), line
 
 
 def _print_lines(lines: list[dict[str, Any]], as_json: bool) -> None:

@@ -33,12 +33,14 @@ class HostClock:
     def __init__(self) -> None:
         self._readings: list[ClockReading] = []
         self._wall_offset_s: float | None = None
+        self._wall_lag_s = 0.0
         self._lock = threading.Lock()
 
     def add_reading(self, reading: ClockReading, wall_time: float) -> None:
         """Record a reading, and the host's Unix time at the same moment."""
         with self._lock:
             self._wall_offset_s = reading.received - wall_time
+            self._wall_lag_s = self._wall_offset_s + time.time() - time.monotonic()
             if len(self._readings) >= READINGS_MAX:
                 del self._readings[1::2]
             bisect.insort(self._readings, reading)
@@ -66,3 +68,10 @@ class HostClock:
     def wall_offset_s(self) -> float:
         """Return what turns a Unix time of the host's log into this machine's monotonic time."""
         return time.monotonic() - time.time() if self._wall_offset_s is None else self._wall_offset_s
+
+    def local_wall_time(self, wall_time: float) -> float:
+        """Translate a Unix time of the host's log into a Unix time of this machine.
+
+        A time of a local host stays exactly as it is, so that the noise of a reading reorders no lines.
+        """
+        return wall_time + self._wall_lag_s

@@ -25,9 +25,10 @@ services:
 @pytest.mark.slow
 @pytest.mark.long
 @pytest.mark.usefixtures("crun", "docker_cli")
-def test_pre_stop_hooks_run(tmp_path):
-    if (version := find_compose()[1]) and version < (2, 30):
-        pytest.skip("hooks need Compose 2.30")
+def test_pre_stop_hooks_run(tmp_path, monkeypatch):
+    command, _ = find_compose(oldest=(2, 30))  # the first version with hooks
+    for module in "compose_files", "compose.runner":
+        monkeypatch.setattr(f"shoal.cluster.testbed.{module}.compose_command", lambda: command)
     (file := tmp_path / "compose.yaml").write_text(PROJECT)
     scenario = Scenario(title="", nodes=1, compose=str(file))
     project = DeployableComposeProject.from_compose_model(read_model(file), scenario)
