@@ -14,9 +14,9 @@ from collections.abc import Iterator
 import pytest
 
 from shoal.cluster.lifecycle import stop
-from shoal.cluster.processes import find_cluster_processes
+from shoal.cluster.processes import find_cluster_processes, is_process_alive
 from shoal.cluster.record import cluster_directory_path, load
-from tests.support.waiting import TIMEOUT_S
+from tests.support.waiting import TIMEOUT_S, wait_until
 
 
 @pytest.fixture(scope="module")
@@ -107,6 +107,18 @@ def test_of_two_clusters_one_ends_wholly_though_its_supervisor_was_killed(  # ty
     assert shoal("down", "--name", "two").returncode == 0
     assert list(find_cluster_processes(cluster.directory)) == []
     assert states(standing) == ["ready", "ready"]
+
+
+@pytest.mark.long
+def test_up_says_that_it_has_deleted_a_cluster_that_a_reboot_has_stopped(shoal):
+    assert "Deleted" not in up(shoal, "two", 83).stderr
+    cluster = load("two")
+    os.kill(cluster.supervisor.pid, signal.SIGTERM)
+    wait_until(lambda: not is_process_alive(cluster.supervisor))
+    assert (
+        "Deleted an earlier cluster two, which had stopped, and its volumes." in up(shoal, "two", 83).stderr
+    )
+    assert shoal("down", "--name", "two").returncode == 0
 
 
 def test_a_taken_port_is_named_with_what_to_do(shoal) -> None:  # type: ignore[no-untyped-def]

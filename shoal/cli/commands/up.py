@@ -14,7 +14,7 @@ from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from shoal.cluster.processes import is_process_alive
-from shoal.cluster.record import Cluster
+from shoal.cluster.record import Cluster, load
 from shoal.scenario.files.node_settings import announce_settings
 from shoal.web.address import serve_live_page_on_demand
 
@@ -125,6 +125,7 @@ def command(
         return
     if "internet" in requested.settings:
         announce_settings("--set", {"internet": requested.settings["internet"]})
+    is_replacing = load(name) is not None  # a start refuses to replace a cluster that still runs
     try:
         cluster = (
             _start_simulated_cluster(requested)
@@ -133,6 +134,8 @@ def command(
         )
     finally:
         progress.erase_line()
+    if is_replacing:
+        click.echo(f"Deleted an earlier cluster {name}, which had stopped, and its volumes.", err=True)
     count = "1 node" if requested.nodes == 1 else f"{requested.nodes} nodes"
     click.echo(f"Cluster {name}: {count} ready in {time.monotonic() - begun:.1f} s.", err=True)
     if is_simulated:
