@@ -131,7 +131,7 @@ class ResultWriter:
             with self._printing_write_error(self.folder):
                 report.keep(self.folder)
                 (self.folder / PAGE).write_text(render_html(), "utf-8")
-                notes.append(f"The logs, the history, the verdict and the report are in {self.folder}.")
+                notes.append(f"The files of this run are in {self.folder}.")
         return notes
 
     def _print(self, report: Report, notes: Sequence[str]) -> None:

@@ -67,7 +67,14 @@ class StudentLabFolder:
             stored = parse_student_file((folder / STUDENT).read_bytes(), folder / STUDENT)
         except UnknownFormat as error:
             raise LabError(str(error)) from None
-        return cls(folder, find(stored.get("lab", "")), stored.get("student", ""), stored.get("course", ""))
+        lab = stored.get("lab", "")
+        try:
+            source = find(lab)
+        except LabError:
+            raise LabError(
+                f'there is no lab "{lab}": if it has moved, correct `lab` in {folder / STUDENT}'
+            ) from None
+        return cls(folder, source, stored.get("student", ""), stored.get("course", ""))
 
     @property
     def student_seed(self) -> int:

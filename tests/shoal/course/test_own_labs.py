@@ -15,6 +15,7 @@ from shoal.course.grading import GradingJob, grade
 from shoal.course.lab import LabError
 from shoal.course.load import LabFile
 from shoal.course.submissions import write_files
+from shoal.course.workplace import StudentLabFolder
 from shoal.scenario.invariants.partitions import PartitionBlocksFramesInvariant
 from tests.shoal.course.handing_in import grade as grade_class
 from tests.shoal.course.handing_in import hand_in
@@ -172,3 +173,9 @@ def test_an_invariant_that_sees_no_frames_gives_no_points() -> None:
     checks = f"[{{name: It, points: 1, conditions: [{{why: Wrong., invariants: [{invariant}]}}]}}]"
     lab = LabFile("own", f"title: Own\ncluster: {{nodes: 1}}\nchecks: {checks}")
     assert grade(GradingJob(lab, "ada", (0,), {})).verdict.word == "undecided"
+
+
+def test_a_student_whose_lab_has_moved_is_told_which_file_to_correct(tmp_path):
+    (tmp_path / "student.yaml").write_text(f"lab: {tmp_path}/moved\nstudent: Ada\n")
+    with pytest.raises(LabError, match=r"if it has moved, correct `lab` in .*student\.yaml"):
+        StudentLabFolder.from_folder(tmp_path)
