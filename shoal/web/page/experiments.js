@@ -29,9 +29,9 @@ function markOf(row) {
 
 const labelOf = (finding) => (finding.is_accepted ? "accepted" : finding.severity);
 
-function sentenceOf({ found, rows, undecided }) {
-  const failing = found.filter((finding) => finding.fails_run), bad = rows.filter((row) => row.is_bad);
-  const count = (label) => found.filter((finding) => labelOf(finding) === label).length;
+function sentenceOf({ findings, rows, undecided }) {
+  const failing = findings.filter((finding) => finding.fails_run), bad = rows.filter((row) => row.is_bad);
+  const count = (label) => findings.filter((finding) => labelOf(finding) === label).length;
   const counts = ["error", "warning", "accepted"].filter(count).map((label) => counted(count(label), label === "accepted" ? "accepted finding" : label));
   const made = counted(rows.length, "experiment");
   if (failing.length) return `${counts.join(", ")} in ${made}`;

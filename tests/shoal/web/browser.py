@@ -35,6 +35,7 @@ def opened(address: str, **options: Any) -> Iterator[Page]:
         page.on("request", lambda request: asked.append(request.url))
         page.on("websocket", lambda socket: asked.append(socket.url))
         page.goto(address)
+        assert errors == []
         yield page
         browser.close()
     assert errors == []
