@@ -62,11 +62,12 @@ def test_programs_of_five_languages_repeat_and_get_wrong_clocks(sh):
         ]
         skewed = [wait for wait in waits if 3.01 < wait[1] < 7.4]
         assert len({how for _, _, how, _ in skewed}) == ways
+        took_s, began, _, day = waits[0]  # before the skew
+        start_date = int(day) - (began + took_s)
+        assert -1 < start_date - first["guest"]["date"] < 5  # the boot and the set-up
         for took_s, began, _, day in skewed:
             assert took_s == pytest.approx(0.5, abs=0.01)
-            assert int(day) - first["guest"]["date"] == pytest.approx(
-                3600 + 3 + 2 * (began + took_s - 3), abs=1.5
-            )
+            assert int(day) - start_date == pytest.approx(3600 + 3 + 2 * (began + took_s - 3), abs=1.5)
         right = [took_s for took_s, began, _, _ in waits if began < 1.9 or began > 8.01]
         assert right
         assert right == pytest.approx([1.0] * len(right), abs=0.01)

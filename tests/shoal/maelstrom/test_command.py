@@ -54,7 +54,7 @@ def test_a_failed_run_says_how_to_play_it_again() -> None:
     code, output = typed("-w echo --bin {here}/echo.py --time-limit 2 --seeds 2 --seed=5 -- shout")
     assert code == 1
     assert "wrong echo: " in output
-    again = output.split("maelstrom test ")[1].strip()
+    again = output.split("maelstrom test ")[1].splitlines()[0]
     assert again == f"--seed 5 -w echo --bin {PROGRAMS}/echo.py --time-limit 2 -- shout"
     assert "wrong echo: " in typed(again)[1]
 
