@@ -262,15 +262,16 @@ def test_try_with_tests_that_print_secrets(user, real_programs):
 def test_a_scenario_that_try_has_saved_runs_with_the_secrets(user, real_programs, curl):
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
-    user.write_project(ports=[f"{port}:80"])  # without a restart policy, so that "lose host" fails
+    user.write_project(ports=[f"{port}:80"])
     tests = (
         "sh",
         "-c",
         f'printf %s "$0" >received; curl -fsS --noproxy "*" -m 1 localhost:{port}',
         user.printed,
     )
-    output = user.run("shoal", "try", "--settle", "3s", "--scenarios", "out", *REPORTS, "--", *tests)
-    assert user.published() >= {"run.html", "postgres-lose-host.yaml"}
+    options = "--settle", "3s", "--fail-on", "fails", "--scenarios", "out"  # so the kill is saved
+    output = user.run("shoal", "try", *options, *REPORTS, "--", *tests)
+    assert user.published() >= {"run.html", "postgres-kill.yaml"}
     (user.folder / "received").unlink()
     user.run("sh", "-c", re.search("Play it again: (.*)", output)[1])
     assert (user.folder / "received").read_text() == user.printed
