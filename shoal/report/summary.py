@@ -286,7 +286,7 @@ def _lines_before_failure(result: Result) -> Iterator[str]:
         before = [line for line in events if since <= line.at <= first.harm_seen_at + 1e-6]
         yield from _format_section("What happened before:", _last_events(before, first.harm))
     if result.new_output:
-        yield from _format_section("New in the logs since the first fault:", result.new_output)
+        yield from _format_section("New in the logs:", result.new_output)
     elif not result.messages:
         yield from _format_section(
             "What containers printed before:", _container_output_before_failure(result)

@@ -98,7 +98,7 @@ def test_a_benchmark_that_crashes_is_not_measured():
 def test_a_run_without_figures_writes_the_same_headings_and_no_path(tmp_path):
     failed = Measured(errors={"": "cannot read '/tmp/a/b.log' [x](y)"})
     results = {benchmark.name: failed for section in SECTIONS for benchmark in section.benchmarks}
-    text = page.page(SECTIONS, results, page.machine() | {"minutes": "1", "options": "", "commits": "a"})
+    text = page.page(SECTIONS, results, page.machine() | {"minutes": "1", "commits": "a"})
     (tmp_path / "page.md").write_text(text)
     assert list(sections(tmp_path / "page.md")) == list(sections(ROOT / "docs/reference/benchmarks.md"))
     assert list(errors_in_text("page.md", text)) == []

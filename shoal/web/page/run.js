@@ -28,7 +28,7 @@ export function report(page) {
   const jump = (at) => html`<button @click=${() => { page.goTo(origin + at); (document.getElementById("replay") ?? document.body).scrollIntoView(); }}>${at.toFixed(2)} s</button>`;
   const failure = (finding, number) => html`<h3 class="bad">✕ ${prose(finding.text)}</h3>
     <p class="controls">Go to ${(run.moments?.[number] ?? [[finding.at, ""]]).map(([at, what]) => html`<span>${jump(at)} ${what}</span>`)}</p>
-    ${number ? nothing : lines("New in the logs since the first fault", run.result.new_output, true)}
+    ${number ? nothing : lines("New in the logs", run.result.new_output, true)}
     ${lines("What happened before", story.filter((line) => line.at <= (finding.harm?.seen_at ?? finding.at) + 1e-6).slice(-STORY_BEFORE), !run.system)}
     ${lines("The last changes of the store, and failed calls", run.system && finding.kind !== "invariant" ? [] : finding.exchanges)} ${lines("The last packets", finding.packets)}
     ${lines("The last lines that containers printed", finding.printed, !run.system)}`;

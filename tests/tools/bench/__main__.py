@@ -135,8 +135,7 @@ def main() -> int:
     verdicts = [row.verdict(results[name]) for name in results for row in BENCHMARKS[name].rows]
     console.print(f"{sum(progress.took_s.values()):4.0f} s: {page.summary(verdicts)}")
     if chosen.docs:
-        options = f" with `--rounds {chosen.rounds}`" if chosen.rounds else ""
-        DOCUMENT.write_text(page.page(SECTIONS, results, progress.facts() | {"options": options}))
+        DOCUMENT.write_text(page.page(SECTIONS, results, progress.facts()))
     return int(MISSED in verdicts or NOT_MEASURED in verdicts)
 
 

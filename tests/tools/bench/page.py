@@ -33,7 +33,7 @@ On another machine, the values may be anywhere from half to twice as large.
 
 ## Method
 
-[`make bench`](../../tests/tools/bench/README.md){{options}} wrote this page. It began on {{date}} at a load
+[`make bench`](../../tests/tools/bench/README.md) wrote this page. It began on {{date}} at a load
 average of {{load}}, and measured the source of {{commits}} for {{minutes}} minutes. {{summary}}
 
 Absolute times depend on the machine and its load. Each row therefore gives the ratio of Shoal's value to a
@@ -42,9 +42,9 @@ regression, the same work may cost at most {COST_MAX} times as much as in that r
 and system time of a command and of all processes that it starts.
 
 Each round measures both sides. A row shows the median of the rounds' ratios, a confidence interval of that
-median ({100 - 200 * TAIL:.1f} %), and the median of each side. A benchmark gets more rounds until its
-rows are decided, its time is spent, or it has had {ROUNDS_MAX}. With fewer than {ROUNDS_MIN} rounds, the
-interval is only the range of the ratios.
+median ({100 - 200 * TAIL:.1f} %), and the median of each side. By default, a benchmark gets more rounds
+until its rows are decided, its time is spent, or it has had {ROUNDS_MAX}. With fewer than {ROUNDS_MIN}
+rounds, the interval is only the range of the ratios.
 
 | verdict | meaning |
 |---|---|
@@ -96,7 +96,7 @@ def _section(section: Section, results: dict[str, Measured]) -> Iterator[str]:
 
 
 def page(sections: Sequence[Section], results: dict[str, Measured], facts: dict[str, str]) -> str:
-    """Return the page. ``facts`` are those of machine(), and the run's minutes, commits and options."""
+    """Return the page. ``facts`` are those of machine(), and the run's minutes and commits."""
     benchmarks = [benchmark for section in sections for benchmark in section.benchmarks]
     verdicts = (row.verdict(results[benchmark.name]) for benchmark in benchmarks for row in benchmark.rows)
     lines = (line for section in sections for line in _section(section, results))

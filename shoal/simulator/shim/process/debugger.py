@@ -43,7 +43,9 @@ def breakpoint_hook(*_arguments: object, **_options: object) -> None:
         return
     if not _isatty(TERMINAL):
         location = f"{frame.f_code.co_filename} line {frame.f_lineno}"
-        print(f"shoal: {location} has a breakpoint: only `shoal sim --debug` stops there", file=sys.stderr)
+        print(
+            f"shoal: {location} has a breakpoint: only a scenario with --debug stops there", file=sys.stderr
+        )
         return
     debugger = pdb.Pdb(
         stdin=io.TextIOWrapper(io.BufferedReader(_Terminal())),
