@@ -82,6 +82,33 @@ def test_a_busy_machine_excuses_less_than_a_stall(is_load, at, is_excused):
     assert verdict.word == ("undecided" if is_excused else "failed")
 
 
+@pytest.mark.parametrize(
+    ("busy", "word"),
+    [
+        ((0, 4), "undecided"),
+        ((0, 30), "passed"),  # the answers after the fault show that the machine was fast enough
+        ((2, 4), "passed"),  # the fault alone has stopped the answers
+    ],
+)
+def test_a_workload_without_answers_on_a_busy_machine_has_not_survived_the_fault(busy, word, monkeypatch):
+    def begin_busy(parties, *arguments, begin=FailureCauseClassifier.__init__, **options):
+        begin(parties, *arguments, **options)
+        parties.record_slowdown(InfrastructureSlowdown(*busy, "it was busy", "run it again", is_load=True))
+
+    monkeypatch.setattr(FailureCauseClassifier, "__init__", begin_busy)
+    hanging = SET.replace("sleep 0.2;", "test -e /tmp/hang && exit 1; sleep 0.2;")
+    timeline = """
+timeline:
+  - {at: 0.9s, do: exec, container: aa, command: [touch, /tmp/hang]}
+  - {at: 1s, do: kill, container: bb, for: 2s}
+  - {at: 4.5s, do: exec, container: aa, command: [rm, /tmp/hang]}
+"""
+    verdict = play(parse(PAIR + hanging + timeline)).result.verdict
+    assert (verdict.word, "no operation got an answer" in str(verdict)) == (word, word == "undecided"), (
+        verdict
+    )
+
+
 def stalled(swarm):
     swarm._session.run.parties.record_slowdown(
         InfrastructureSlowdown(swarm.now - 1, swarm.now, "node-1 stalled", "run it again")

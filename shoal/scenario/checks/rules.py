@@ -59,7 +59,7 @@ def check_output_rules(run: RunObservations) -> CheckResult:
             shown = _workload_result_from_history(describe_rule(rule), model, history, judged)
             histories.append(
                 shown := run.parties.attribute_workload_blame(
-                    with_write_counts_around_faults(shown, run.faults, ends)
+                    with_write_counts_around_faults(shown, run.faults, ends), run.faults
                 )
             )
         verdict = shown.verdict if history else run.parties.attribute_blame(judged.verdict)

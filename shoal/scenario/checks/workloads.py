@@ -19,7 +19,7 @@ def check_workloads(run: RunObservations) -> CheckResult:
         if not workload.is_scripted:
             results.append(
                 run.parties.attribute_workload_blame(
-                    with_write_counts_around_faults(workload.judge_operations(), run.faults)
+                    with_write_counts_around_faults(workload.judge_operations(), run.faults), run.faults
                 )
             )
         elif not workload.is_finished:

@@ -7,13 +7,14 @@ becomes a reason why the run is undecided.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 
 from msgspec.structs import replace
 
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
+from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.outcomes import CheckOutcome
 from shoal.scenario.results.workload_result import WorkloadResult
 
@@ -51,6 +52,17 @@ class InfrastructureSlowdown:
         # Work that was slowed down is late by the trouble's length at most. A stall can set off more.
         after_s = min(RECENT_S, self.ended - self.began) if self.is_load else RECENT_S
         return self.began <= at and (self.is_fault or (at <= self.ended + after_s and not is_history))
+
+    def has_starved_clients(self, workload: WorkloadResult, fault: FaultEffect) -> bool:
+        """Return whether this trouble spans a fault, and clients got no answer from the fault's start on.
+
+        An answer counts until the trouble ends. It shows that the machine was fast enough for the clients.
+        """
+        fault_ended = workload.ended if fault.ended is None else min(fault.ended, workload.ended)
+        if fault.at < self.began or self.ended < fault_ended:
+            return False
+        tried = (call for call in workload.operations if fault.at <= call.began <= self.ended)
+        return {call.outcome for call in tried if call.phase == "run"} == {"unknown"}
 
     def __str__(self) -> str:
         if round(self.began, 1) == round(self.ended, 1):
@@ -131,13 +143,36 @@ class FailureCauseClassifier:
             for outcome in outcomes
         ]
 
-    def attribute_workload_blame(self, result: WorkloadResult) -> WorkloadResult:
+    def attribute_workload_blame(
+        self, result: WorkloadResult, faults: Sequence[FaultEffect]
+    ) -> WorkloadResult:
         """Return a workload's result, made undecided if a failure of Shoal or the machine may explain it."""
         verdict = self.attribute_blame(result.verdict, is_history=True)
+        if verdict.word == "passed" and (reason := self._describe_starvation(result, faults)):
+            verdict = Verdict(undecided=(f"{result.name}: {reason}",))
+            return replace(result, verdict=verdict, sentence=f"not decided: {reason}")
         if verdict.findings or not result.verdict.findings:
             return replace(result, verdict=verdict)
         basis = result.basis and replace(result.basis, is_excused=True)
         return replace(result, verdict=verdict, basis=basis, sentence=f"not decided: {verdict.undecided[0]}")
+
+    def _describe_starvation(self, workload: WorkloadResult, faults: Sequence[FaultEffect]) -> str:
+        """Say which fault went untested because a trouble starved the clients, or return "".
+
+        Each fault of the timeline must be tested. Of the random faults, one is enough.
+        """
+        starved = [
+            (fault, trouble)
+            for fault in faults
+            for trouble in self.troubles
+            if trouble.has_starved_clients(workload, fault)
+        ]
+        starved_steps = {fault.step for fault, _ in starved}
+        has_tested_random_fault = any(fault.is_drawn and fault.step not in starved_steps for fault in faults)
+        for fault, trouble in starved:
+            if not (fault.is_drawn and has_tested_random_fault):
+                return f'no operation got an answer during "{fault.what}", and {trouble}: {trouble.remedy}'
+        return ""
 
     def _is_bug_of_shoal(self, finding: Finding) -> bool:
         if finding.kind == "invariant":

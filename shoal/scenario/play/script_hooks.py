@@ -131,7 +131,7 @@ class ScriptActivityTracker:
             if fault.ended is None or fault.ended > result.began
         ]
         result = self._automatic.parties.attribute_workload_blame(
-            with_write_counts_around_faults(result, faults)
+            with_write_counts_around_faults(result, faults), faults
         )
         if result.verdict.findings:
             self._unread[workload] = result
