@@ -18,6 +18,7 @@ from shoal.course.verify import solution_files
 from shoal.node.edge.tls.x509 import CertificateSubject
 from tests.tools.compose.images import ROOT
 from tests.tools.compose.project import Failed, Project
+from tests.tools.compose.terminal import block_of
 
 OWNER, GROUP = 1234, 2345
 """Of the user's folder. They are not the defaults."""
@@ -176,7 +177,10 @@ def runs_the_readme(project: Project) -> str:
     """The first example starts a cluster of its own. It has `shoal chaos`, `shoal play` and `shoal sim`."""
     inside(project, "shoal down")
     shows(project, project.shell("! docker --context shoal-2 ps"), 'cluster "default" is not running')
-    said = inside(project, commands_of("README.md", "docker run"))
+    blocks = (
+        block_of("README.md", words) for words in ("kv.py serve", "shoal chaos partition", "shoal play")
+    )
+    said = inside(project, "".join(blocks))
     shows(project, said, *map(re.escape, README_PRINTS), r"http://127\.0\.0\.1:8801/")
     is_the_users(project, "run.html")
     shows(project, project.shell("docker --context shoal-2 ps"), "kv-2")
