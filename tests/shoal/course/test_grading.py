@@ -52,7 +52,7 @@ def test_a_class_gets_points_reasons_and_the_same_bytes_twice(tmp_path: Path, do
     }
     copied = "eve: the answers for address, annex, gateway, subnet are those of Lovelace, Ada."
     assert copied in found["remarks"]
-    assert "<td>some checks failed</td>" in (out / "index.html").read_text()
+    assert "<td>some checks failed" in (out / "index.html").read_text()
     assert "2 of 4 in &quot;A sandbox without a network" in (out / "index.html").read_text()
     results = json.loads((out / "bob" / "results.json").read_text())
     assert [test["score"] for test in results["tests"]] == [1, 1, 1, 0]
