@@ -6,6 +6,7 @@ import gzip
 import io
 import json
 import tarfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import docker as docker_py
@@ -23,6 +24,22 @@ def client(cluster):
     api = docker_py.APIClient(f"unix://{cluster.node_by_name('node-1').config.socket_path}", version="1.47")
     yield api
     api.close()
+
+
+def test_several_copies_use_a_stopped_container_at_once(real: Docker, client) -> None:
+    volumes = [f"--volume=/usr/new/{number}/deep" for number in range(10)]  # copies make their mount points
+    assert real("node-1", "create", "--name", "shared", *volumes, "alpine").code == 0
+
+    def copy_in_and_out(name):
+        assert b"root" in b"".join(client.get_archive("shared", "/etc/passwd")[0])
+        client.put_archive("shared", "/etc", packed(**{name: name}))
+        chunks, _ = client.get_archive("shared", f"/etc/{name}")
+        with tarfile.open(fileobj=io.BytesIO(b"".join(chunks))) as tar:
+            return tar.extractfile(name).read().decode()
+
+    names = [f"file-{number}" for number in range(40)]
+    with ThreadPoolExecutor(8) as pool:
+        assert list(pool.map(copy_in_and_out, names)) == names
 
 
 def test_the_end_of_a_path_says_what_is_copied(real: Docker, client, tmp_path: Path) -> None:

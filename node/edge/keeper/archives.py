@@ -7,6 +7,7 @@ the container has written.
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import importlib
 import io
 import itertools
@@ -50,7 +51,9 @@ def enter_container_root(
     root = f"/proc/{process}/root"
     if not process:
         syscalls.unshare(syscalls.CLONE_NEWNS)
-        files.mount_container_rootfs(directory, layers)
+        lock = _open_lock_file(directory, "mount")
+        fcntl.flock(lock, fcntl.LOCK_EX)  # two mounts cannot both create a mount point
+        files.mount_container_rootfs(directory, layers, _claim_work_directory(directory))
         root = f"{directory}/root"
         opened = os.open(root, syscalls.O_PATH | os.O_DIRECTORY)
         for source, destination, is_read_only in binds:
@@ -60,7 +63,41 @@ def enter_container_root(
             syscalls.mount(source, f"/proc/self/fd/{target}", flags=syscalls.MS_BIND | syscalls.MS_REC)
             if is_read_only:
                 syscalls.make_read_only(syscalls.open_in_root(opened, destination, syscalls.O_PATH))
+        os.close(lock)
     chroot_into(root)
+
+
+def _claim_work_directory(directory: str) -> str:
+    """Return the name of an overlayfs work directory that belongs to this process until it exits.
+
+    A mount empties its work directory, which would break another request's mount, or that of the container
+    if it is just starting.
+    """
+    number = 1
+    while True:
+        lock = _open_lock_file(directory, f"work-{number}")
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            os.close(lock)
+            number += 1
+        else:
+            return f"work-{number}"
+
+
+def wait_for_other_writers(root: ContainerRootfsSpec) -> None:
+    """Block until no other request writes to a stopped container, and keep others out until this one exits.
+
+    Each request has its own mount, and two mounts cannot both copy a folder up from the image.
+    """
+    if not root["process"]:
+        fcntl.flock(_open_lock_file(root["directory"], "writer"), fcntl.LOCK_EX)
+        os.stat(root["directory"])  # raises if the container was removed meanwhile
+
+
+def _open_lock_file(directory: str, name: str) -> int:
+    os.makedirs(directory, exist_ok=True)
+    return os.open(f"{directory}/{name}.lock", os.O_WRONLY | os.O_CREAT, 0o600)
 
 
 def chroot_into(root: str) -> None:

@@ -22,30 +22,31 @@ SHARED = f"{PLACE}/shared"
 NO_LINKS = "it leads through a symlink, and a container has asked for it; name the real path"
 USER_FILES = ("etc/passwd", "etc/group")
 USER_FILE_BYTES_MAX = 32_768
-VOLATILE_MARK = "work/work/incompat/volatile"
-"""overlayfs leaves this after a "volatile" mount, and refuses to mount again until it is removed.
+VOLATILE_MARK = "work/incompat/volatile"
+"""A "volatile" mount leaves this in its work directory, and overlayfs refuses a new mount while it exists.
 
 Without "volatile", each container's exit would wait until the whole file system is synced to disk.
 """
 
 
-def mount_container_rootfs(directory: str, layers: list[str]) -> dict[str, str]:
+def mount_container_rootfs(directory: str, layers: list[str], work: str = "work") -> dict[str, str]:
     """Mount a container's root file system at DIRECTORY/root with overlayfs.
 
     ``layers`` are the image's directories, topmost first. The container's changes go to DIRECTORY/upper.
+    ``work`` names the work directory of overlayfs in DIRECTORY, which no other mount may be using.
     Returns the contents of the container's passwd and group files.
     """
-    for name in ("upper", "work", "root"):
+    for name in ("upper", work, "root"):
         os.makedirs(f"{directory}/{name}", exist_ok=True)
     os.chmod(f"{directory}/upper", 0o755)
-    shutil.rmtree(f"{directory}/{VOLATILE_MARK}", ignore_errors=True)
+    shutil.rmtree(f"{directory}/{work}/{VOLATILE_MARK}", ignore_errors=True)
     root = f"{directory}/root"
     with contextlib.ExitStack() as opened:
         short = []  # mount options are limited to 4,096 bytes, and an image can have 127 layers
         for layer in layers:
             opened.callback(os.close, number := os.open(layer, syscalls.O_PATH | os.O_DIRECTORY))
             short.append(f"/proc/self/fd/{number}")
-        own = f"upperdir={directory}/upper,workdir={directory}/work"
+        own = f"upperdir={directory}/upper,workdir={directory}/{work}"
         syscalls.mount(
             "overlay", root, "overlay", options=f"userxattr,volatile,lowerdir={':'.join(short)},{own}"
         )

@@ -141,6 +141,8 @@ class FileRequestHandlers:
         """
 
         def work() -> None:
+            if not packs:
+                archives.wait_for_other_writers(root)
             archives.enter_container_root(**root)
             with os.fdopen(reply.received_fds[0], "wb" if packs else "rb") as pipe:
                 if packs:
