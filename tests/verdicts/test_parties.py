@@ -1,6 +1,7 @@
 """The user's own faults excuse nothing. Trouble of Shoal or of the machine does, also in scripts."""
 
 import pytest
+from msgspec.structs import replace
 
 import shoal
 from shoal.judge.verdict import Finding, Verdict
@@ -82,6 +83,14 @@ def test_a_busy_machine_excuses_less_than_a_stall(is_load, at, is_excused):
     assert verdict.word == ("undecided" if is_excused else "failed")
 
 
+HANGING_SET = f"""{SET.replace("sleep 0.2;", "test -e /tmp/hang && exit 1; sleep 0.2;")}
+timeline:
+  - {{at: 0.9s, do: exec, container: aa, command: [touch, /tmp/hang]}}
+  - {{at: 1s, do: kill, container: bb, for: 2s}}
+  - {{at: 4.5s, do: exec, container: aa, command: [rm, /tmp/hang]}}
+"""
+
+
 @pytest.mark.parametrize(
     ("busy", "word"),
     [
@@ -96,17 +105,20 @@ def test_a_workload_without_answers_on_a_busy_machine_has_not_survived_the_fault
         parties.record_slowdown(InfrastructureSlowdown(*busy, "it was busy", "run it again", is_load=True))
 
     monkeypatch.setattr(FailureCauseClassifier, "__init__", begin_busy)
-    hanging = SET.replace("sleep 0.2;", "test -e /tmp/hang && exit 1; sleep 0.2;")
-    timeline = """
-timeline:
-  - {at: 0.9s, do: exec, container: aa, command: [touch, /tmp/hang]}
-  - {at: 1s, do: kill, container: bb, for: 2s}
-  - {at: 4.5s, do: exec, container: aa, command: [rm, /tmp/hang]}
-"""
-    verdict = play(parse(PAIR + hanging + timeline)).result.verdict
-    assert (verdict.word, "no operation got an answer" in str(verdict)) == (word, word == "undecided"), (
-        verdict
-    )
+    verdict = play(parse(PAIR + HANGING_SET)).result.verdict
+    assert (verdict.word, "got an answer" in str(verdict)) == (word, word == "undecided"), verdict
+
+
+@pytest.mark.parametrize(
+    ("matched", "at", "word"), [(1, 5, "passed"), (0, 5, "undecided"), (1, 999, "undecided")]
+)
+def test_only_a_random_fault_that_met_the_workload_makes_up_for_a_starved_one(matched, at, word):
+    result = play(parse(PAIR + HANGING_SET)).result
+    starved = replace(result.faults[0], is_drawn=True)
+    other = replace(starved, step=9, matched=matched, at=at, ended=at + 1)
+    parties = FailureCauseClassifier((), tuple, tests_programs=True)
+    parties.record_slowdown(InfrastructureSlowdown(0, 4, "it was busy", "run it again", is_load=True))
+    assert parties.attribute_workload_blame(result.workloads[0], [starved, other]).verdict.word == word
 
 
 def stalled(swarm):

@@ -56,7 +56,7 @@ class InfrastructureSlowdown:
     def has_starved_clients(self, workload: WorkloadResult, fault: FaultEffect) -> bool:
         """Return whether this trouble spans a fault, and clients got no answer from the fault's start on.
 
-        An answer counts until the trouble ends. It shows that the machine was fast enough for the clients.
+        All calls count that begin before the trouble ends. An answer shows that the machine was fast enough.
         """
         fault_ended = workload.ended if fault.ended is None else min(fault.ended, workload.ended)
         if fault.at < self.began or self.ended < fault_ended:
@@ -168,10 +168,14 @@ class FailureCauseClassifier:
             if trouble.has_starved_clients(workload, fault)
         ]
         starved_steps = {fault.step for fault, _ in starved}
-        has_tested_random_fault = any(fault.is_drawn and fault.step not in starved_steps for fault in faults)
+        effective = (fault for fault in faults if fault.matched and fault.at < workload.ended)
+        has_tested_random_fault = any(
+            fault.is_drawn and fault.step not in starved_steps for fault in effective
+        )
         for fault, trouble in starved:
             if not (fault.is_drawn and has_tested_random_fault):
-                return f'no operation got an answer during "{fault.what}", and {trouble}: {trouble.remedy}'
+                starvation = f'no operation that began during "{fault.what}" got an answer'
+                return f"{starvation}, and {trouble}: {trouble.remedy}"
         return ""
 
     def _is_bug_of_shoal(self, finding: Finding) -> bool:
