@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import json
 import os
 import tempfile
@@ -131,8 +132,13 @@ def play(seconds: int, program: str | None) -> None:
 
 def second_ms(seconds: int, program: str | None) -> float:
     """Return the cost of a virtual second: what a longer run costs more than a short one."""
-    short = cpu.spent_s(lambda: play(2, program))
-    return 1000 * (cpu.spent_s(lambda: play(2 + seconds, program)) - short) / seconds
+
+    def cost_s(length_s: int) -> float:
+        gc.collect()  # a full collection that earlier runs have made due would shift the result by a tenth
+        return cpu.spent_s(lambda: play(length_s, program))
+
+    short_s = cost_s(2)
+    return 1000 * (cost_s(2 + seconds) - short_s) / seconds
 
 
 def start_ms() -> float:
