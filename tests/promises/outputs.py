@@ -22,7 +22,11 @@ FAULTS = (
     *("backends", "flows", "names", "ports", "watch", "store away"),
     *("bandwidth 10mbit", "corrupt 1%", "delay 1ms", "duplicate 1%", "loss 1%", "mtu 1400", "reorder 1%"),
     *("skew --offset 1s", "slow 1ms", "store slow 1ms", "partition node-1 node-2"),
+    "answer POST 503 --container probe --to web",
+    "delay-call POST 1ms --container probe --to web",
+    "hold-reply POST --container probe --to web",
     "lose-reply POST --container probe --to web",
+    "lose-request POST --container probe --to web",
 )
 SMALL = """
 title: It passes

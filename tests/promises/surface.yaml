@@ -50,6 +50,24 @@ declared:
         --worker: [flag]
         -C: [$SHOAL_CERTIFICATES, = certificates, value]
     chaos:
+      answer: &id001
+        '#1': [required, value]
+        '#2': [required, value]
+        --container: [repeats, value]
+        --direction: [= both, choice both, choice incoming, choice outgoing, value]
+        --for: [= 30s, value]
+        --json: [flag]
+        --name: [$SHOAL_CLUSTER, = default, value]
+        --network: [repeats, value]
+        --on: [repeats, value]
+        --outside: [flag]
+        --peer: [repeats, value]
+        --plane: [choice containers, repeats, value]
+        --port: [repeats, value]
+        --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
+        --skip: [= 0, value]
+        --times: [= 0, value]
+        --to: [repeats, value]
       backends:
         --for: [= 30s, value]
         --json: [flag]
@@ -70,7 +88,7 @@ declared:
         --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
         --queue: [= 256k, value]
         --to: [repeats, value]
-      corrupt: &id001
+      corrupt: &id002
         '#1': [required, value]
         --container: [repeats, value]
         --direction: [= both, choice both, choice incoming, choice outgoing, value]
@@ -99,7 +117,8 @@ declared:
         --port: [repeats, value]
         --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
         --to: [repeats, value]
-      duplicate: *id001
+      delay-call: *id001
+      duplicate: *id002
       flows:
         --for: [= 30s, value]
         --json: [flag]
@@ -109,6 +128,24 @@ declared:
         '#1': [repeats, value]
         --json: [flag]
         --name: [$SHOAL_CLUSTER, = default, value]
+      hold-reply:
+        '#1': [required, value]
+        --container: [repeats, value]
+        --direction: [= both, choice both, choice incoming, choice outgoing, value]
+        --for: [= 30s, value]
+        --json: [flag]
+        --name: [$SHOAL_CLUSTER, = default, value]
+        --network: [repeats, value]
+        --on: [repeats, value]
+        --outside: [flag]
+        --peer: [repeats, value]
+        --plane: [choice containers, repeats, value]
+        --port: [repeats, value]
+        --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
+        --skip: [= 0, value]
+        --times: [= 0, value]
+        --to: [repeats, value]
+        --until-next-request: [flag]
       list:
         --json: [flag]
         --name: [$SHOAL_CLUSTER, = default, value]
@@ -121,10 +158,31 @@ declared:
         --name: [$SHOAL_CLUSTER, = default, value]
         --network: [repeats, value]
         --on: [repeats, value]
+        --outside: [flag]
         --peer: [repeats, value]
         --plane: [choice containers, repeats, value]
         --port: [repeats, value]
         --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
+        --skip: [= 0, value]
+        --times: [= 0, value]
+        --to: [repeats, value]
+      lose-request:
+        '#1': [required, value]
+        --container: [repeats, value]
+        --direction: [= both, choice both, choice incoming, choice outgoing, value]
+        --for: [= 30s, value]
+        --json: [flag]
+        --name: [$SHOAL_CLUSTER, = default, value]
+        --network: [repeats, value]
+        --on: [repeats, value]
+        --outside: [flag]
+        --peer: [repeats, value]
+        --plane: [choice containers, repeats, value]
+        --port: [repeats, value]
+        --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
+        --silent: [flag]
+        --skip: [= 0, value]
+        --times: [= 0, value]
         --to: [repeats, value]
       loss:
         '#1': [required, value]
@@ -141,7 +199,7 @@ declared:
         --port: [repeats, value]
         --protocol: [choice esp, choice icmp, choice tcp, choice udp, repeats, value]
         --to: [repeats, value]
-      mtu: *id001
+      mtu: *id002
       names:
         --delay: [value]
         --for: [= 30s, value]
@@ -195,7 +253,7 @@ declared:
         --offset: [= 0s, value]
         --on: [repeats, value]
         --rate: [= 1.0, value]
-      slow: &id002
+      slow: &id003
         '#1': [required, value]
         --for: [= 30s, value]
         --json: [flag]
@@ -212,7 +270,7 @@ declared:
           --for: [= 30s, value]
           --json: [flag]
           --name: [$SHOAL_CLUSTER, = default, value]
-        slow: *id002
+        slow: *id003
       watch:
         --for: [= 30s, value]
         --json: [flag]
@@ -314,6 +372,7 @@ declared:
         --nemesis-interval: [value]
         --no-shrink: [flag]
         --rate: [value]
+        --schedule: [value]
         --seed: [value]
         --shrink: [flag]
         --time-limit: [value]
@@ -385,9 +444,9 @@ declared:
         --test-count: [value]
         --time-limit: [= 60, value]
         --topology: [= grid, choice grid, choice line, choice total, choice tree, choice tree2, choice tree3, choice tree4, value]
-        --workload: &id003 [= lin-kv, choice broadcast, choice echo, choice g-counter, choice g-set, choice kafka, choice lin-kv, choice pn-counter, choice txn-list-append,
+        --workload: &id004 [= lin-kv, choice broadcast, choice echo, choice g-counter, choice g-set, choice kafka, choice lin-kv, choice pn-counter, choice txn-list-append,
           choice txn-rw-register, choice unique-ids, value]
-        -w: *id003
+        -w: *id004
     metrics:
       '#1': [value]
       --name: [$SHOAL_CLUSTER, = default, value]
@@ -419,6 +478,7 @@ declared:
       --keep: [value]
       --keep-going: [flag]
       --name: [value]
+      --no-local-images: [flag]
       --python: [value]
       --report: [value]
       --seed: [= 0, value]
@@ -446,6 +506,7 @@ declared:
       .: [schema]
       check:
         '#1': [repeats, required, value]
+        --json: [flag]
       list-invariants:
         --json: [flag]
       list-steps:
@@ -461,6 +522,7 @@ declared:
       --keep: [value]
       --keep-going: [flag]
       --name: [value]
+      --no-local-images: [flag]
       --on: ['= ', value]
       --python: [value]
       --reconvergence: [flag]
@@ -487,16 +549,20 @@ declared:
       --name: [$SHOAL_CLUSTER, = default, value]
     try:
       '#1': [repeats, value]
+      --accept: [repeats, value]
       --budget: [= 1h, value]
-      --fail-on: [= broken, choice broken, choice fails, choice hangs, value]
+      --fail-on: [= broken, choice broken, choice fails, choice hangs, choice warnings, value]
       --in: ['= ', value]
       --json: [flag]
       --junit: [value]
+      --no-local-images: [flag]
+      --outage: [= 60s, value]
       --python: [value]
       --report: [value]
       --scenarios: [= shoal-try, value]
       --service: [repeats, value]
       --settle: [= 30s, value]
+      --test-report: ['= ', value]
     up:
       --block: [value]
       --broker: [value]
@@ -549,7 +615,7 @@ declared:
             .: [is array, required]
             '[]':
               .: [is object]
-              apart_from: &id004
+              apart_from: &id005
                 .: [is null, is object]
                 container: [= "", is string]
                 field: [is string, required]
@@ -565,18 +631,53 @@ declared:
               contains: [= "", is string]
               fact: [= "", is string]
               hint: [= "", is string]
-              inspect: *id004
+              inspect: *id005
               invariants:
                 .: [is array]
                 '[]': [is string]
               is: [is boolean, is integer, is null, is string]
               is_not: [is boolean, is integer, is null, is string]
               run: [= "", is string]
-              steps: &id017
+              steps: &id018
                 .: [is array]
                 '[]':
                   .: [is object]
-                  do backends-kept: &id009
+                  do answer: &id026
+                    at: [is string, required]
+                    containers:
+                      .: [is array]
+                      '[]': [is string]
+                    direction: [= "both", choice both, choice incoming, choice outgoing]
+                    for: [is string, required]
+                    id: [= "", is string]
+                    networks:
+                      .: [is array]
+                      '[]': [is string]
+                    'on':
+                      .: [is array]
+                      '[]': [is string]
+                    outside: [= false, is boolean]
+                    peers:
+                      .: [is array]
+                      '[]': [is string]
+                    planes: &id006
+                      .: [is array]
+                      '[]': [choice balancers, choice cable, choice clock, choice containers, choice control, choice data, choice names, choice ports, choice store,
+                        choice telemetry, choice tracking]
+                    ports:
+                      .: [is array]
+                      '[]': [is integer]
+                    protocols:
+                      .: [is array]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
+                    request: [is string, required]
+                    skip: [= 0, is integer]
+                    status: [is integer, required]
+                    times: [= 0, is integer]
+                    to:
+                      .: [is array]
+                      '[]': [is string]
+                  do backends-kept: &id010
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -593,10 +694,7 @@ declared:
                     peers:
                       .: [is array]
                       '[]': [is string]
-                    planes: &id005
-                      .: [is array]
-                      '[]': [choice balancers, choice cable, choice clock, choice containers, choice control, choice data, choice names, choice ports, choice store,
-                        choice telemetry, choice tracking]
+                    planes: *id006
                     ports:
                       .: [is array]
                       '[]': [is integer]
@@ -606,7 +704,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do bandwidth: &id025
+                  do bandwidth: &id027
                     at: [is string, required]
                     bits_per_second: [is number, required]
                     containers:
@@ -624,7 +722,7 @@ declared:
                     peers:
                       .: [is array]
                       '[]': [is string]
-                    planes: *id005
+                    planes: *id006
                     ports:
                       .: [is array]
                       '[]': [is integer]
@@ -653,7 +751,7 @@ declared:
                     peers:
                       .: [is array]
                       '[]': [is string]
-                    planes: *id005
+                    planes: *id006
                     ports:
                       .: [is array]
                       '[]': [is integer]
@@ -677,13 +775,13 @@ declared:
                     undo:
                       .: [is array]
                       '[]': [is string]
-                  do connect: &id007
+                  do connect: &id008
                     at: [is string, required]
                     container: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
                     network: [is string, required]
-                  do corrupt: &id008
+                  do corrupt: &id009
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -700,7 +798,7 @@ declared:
                     peers:
                       .: [is array]
                       '[]': [is string]
-                    planes: *id005
+                    planes: *id006
                     ports:
                       .: [is array]
                       '[]': [is integer]
@@ -711,12 +809,12 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do create-network: &id026
+                  do create-network: &id028
                     at: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
                     name: [is string, required]
-                    network: &id015
+                    network: &id016
                       .: [is object]
                       alias: [= "", is string]
                       driver: [= "overlay", is string]
@@ -762,7 +860,7 @@ declared:
                         '*': [is string]
                         .: [is object]
                       files: [= "", is string]
-                      healthcheck: &id012
+                      healthcheck: &id013
                         .: [is null, is object]
                         interval: [is string]
                         retries: [= 3, is integer]
@@ -780,13 +878,13 @@ declared:
                         .: [is array]
                         '[]': [is string]
                       replicas: [is integer, is null]
-                      restart_policy: &id016
+                      restart_policy: &id017
                         .: [is null, is object]
                         condition: [= "any", choice any, choice none, choice on-failure]
                         delay: [is string]
                         max_attempts: [= 0, is integer]
                         window: [is string]
-                      rollback_config: &id006
+                      rollback_config: &id007
                         .: [is null, is object]
                         delay: [is string]
                         failure_action: [= "pause", choice continue, choice pause, choice rollback]
@@ -798,9 +896,9 @@ declared:
                         '*': [is string]
                         .: [is object]
                       stop_grace_period: [is string]
-                      update_config: *id006
+                      update_config: *id007
                       user: [= "", is string]
-                  do damage: &id029
+                  do damage: &id031
                     at: [is string, required]
                     container: [is string, required]
                     file: [is string, required]
@@ -826,7 +924,7 @@ declared:
                     peers:
                       .: [is array]
                       '[]': [is string]
-                    planes: *id005
+                    planes: *id006
                     ports:
                       .: [is array]
                       '[]': [is integer]
@@ -836,7 +934,39 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do disconnect: *id007
+                  do delay-call: &id032
+                    at: [is string, required]
+                    containers:
+                      .: [is array]
+                      '[]': [is string]
+                    delay: [is string, required]
+                    direction: [= "both", choice both, choice incoming, choice outgoing]
+                    for: [is string, required]
+                    id: [= "", is string]
+                    networks:
+                      .: [is array]
+                      '[]': [is string]
+                    'on':
+                      .: [is array]
+                      '[]': [is string]
+                    outside: [= false, is boolean]
+                    peers:
+                      .: [is array]
+                      '[]': [is string]
+                    planes: *id006
+                    ports:
+                      .: [is array]
+                      '[]': [is integer]
+                    protocols:
+                      .: [is array]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
+                    request: [is string, required]
+                    skip: [= 0, is integer]
+                    times: [= 0, is integer]
+                    to:
+                      .: [is array]
+                      '[]': [is string]
+                  do disconnect: *id008
                   do disk:
                     at: [is string, required]
                     container: [= "", is string]
@@ -846,7 +976,7 @@ declared:
                     full: [= false, is boolean]
                     id: [= "", is string]
                     node: [= "", is string]
-                  do duplicate: *id008
+                  do duplicate: *id009
                   do exec:
                     at: [is string, required]
                     background: [= false, is boolean]
@@ -896,13 +1026,45 @@ declared:
                     to: [= "", is string]
                     update: [choice completed, choice paused, choice rollback_completed, choice rollback_paused, choice updating, is null]
                     within: [is string]
-                  do flows-kept: *id009
+                  do flows-kept: *id010
                   do heal:
                     at: [is string, required]
                     id: [= "", is string]
                     ids:
                       .: [is array]
                       '[]': [is string]
+                  do hold-reply: &id033
+                    at: [is string, required]
+                    containers:
+                      .: [is array]
+                      '[]': [is string]
+                    direction: [= "both", choice both, choice incoming, choice outgoing]
+                    for: [is string, required]
+                    id: [= "", is string]
+                    networks:
+                      .: [is array]
+                      '[]': [is string]
+                    'on':
+                      .: [is array]
+                      '[]': [is string]
+                    outside: [= false, is boolean]
+                    peers:
+                      .: [is array]
+                      '[]': [is string]
+                    planes: *id006
+                    ports:
+                      .: [is array]
+                      '[]': [is integer]
+                    protocols:
+                      .: [is array]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
+                    request: [is string, required]
+                    skip: [= 0, is integer]
+                    times: [= 0, is integer]
+                    to:
+                      .: [is array]
+                      '[]': [is string]
+                    until_next_request: [= false, is boolean]
                   do kill:
                     at: [is string, required]
                     container: [= "", is string]
@@ -921,13 +1083,14 @@ declared:
                     pick: [choice all, choice majority, choice minority, choice one, is null]
                     point:
                       .: [is null, is object]
-                      call: [choice create, choice remove, choice rename, choice sync, choice truncate, is null]
+                      call: [choice create, choice remove, choice rename, choice sync, choice truncate, choice write, is null]
                       file: [= "", is string]
                       nth: [is integer, is null]
+                      sweep: [= false, is boolean]
                       when: [choice after, choice before, is null]
                       within: [is string]
                     power: [= false, is boolean]
-                  do lose-reply: &id030
+                  do lose-reply: &id034
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -941,10 +1104,11 @@ declared:
                     'on':
                       .: [is array]
                       '[]': [is string]
+                    outside: [= false, is boolean]
                     peers:
                       .: [is array]
                       '[]': [is string]
-                    planes: *id005
+                    planes: *id006
                     ports:
                       .: [is array]
                       '[]': [is integer]
@@ -952,10 +1116,44 @@ declared:
                       .: [is array]
                       '[]': [choice esp, choice icmp, choice tcp, choice udp]
                     request: [is string, required]
+                    skip: [= 0, is integer]
+                    times: [= 0, is integer]
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do loss: &id031
+                  do lose-request: &id035
+                    at: [is string, required]
+                    containers:
+                      .: [is array]
+                      '[]': [is string]
+                    direction: [= "both", choice both, choice incoming, choice outgoing]
+                    for: [is string, required]
+                    id: [= "", is string]
+                    networks:
+                      .: [is array]
+                      '[]': [is string]
+                    'on':
+                      .: [is array]
+                      '[]': [is string]
+                    outside: [= false, is boolean]
+                    peers:
+                      .: [is array]
+                      '[]': [is string]
+                    planes: *id006
+                    ports:
+                      .: [is array]
+                      '[]': [is integer]
+                    protocols:
+                      .: [is array]
+                      '[]': [choice esp, choice icmp, choice tcp, choice udp]
+                    request: [is string, required]
+                    silent: [= false, is boolean]
+                    skip: [= 0, is integer]
+                    times: [= 0, is integer]
+                    to:
+                      .: [is array]
+                      '[]': [is string]
+                  do loss: &id036
                     at: [is string, required]
                     burst: [= 1.0, is number]
                     containers:
@@ -973,7 +1171,7 @@ declared:
                     peers:
                       .: [is array]
                       '[]': [is string]
-                    planes: *id005
+                    planes: *id006
                     ports:
                       .: [is array]
                       '[]': [is integer]
@@ -984,7 +1182,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do mtu: &id032
+                  do mtu: &id037
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1002,7 +1200,7 @@ declared:
                     peers:
                       .: [is array]
                       '[]': [is string]
-                    planes: *id005
+                    planes: *id006
                     ports:
                       .: [is array]
                       '[]': [is integer]
@@ -1012,7 +1210,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do name-server-silent: *id009
+                  do name-server-silent: *id010
                   do partition:
                     at: [is string, required]
                     containers:
@@ -1039,7 +1237,7 @@ declared:
                     peers:
                       .: [is array]
                       '[]': [is string]
-                    planes: *id005
+                    planes: *id006
                     ports:
                       .: [is array]
                       '[]': [is integer]
@@ -1050,7 +1248,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do pause: &id033
+                  do pause: &id038
                     at: [is string, required]
                     container: [= "", is string]
                     containers:
@@ -1064,7 +1262,7 @@ declared:
                       '[]': [is string]
                     optional: [= false, is boolean]
                     pick: [choice all, choice majority, choice minority, choice one, is null]
-                  do port-dead: &id034
+                  do port-dead: &id039
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1082,7 +1280,7 @@ declared:
                     peers:
                       .: [is array]
                       '[]': [is string]
-                    planes: *id005
+                    planes: *id006
                     ports:
                       .: [is array]
                       '[]': [is integer]
@@ -1097,20 +1295,20 @@ declared:
                     container: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
-                  do remove-network: &id035
+                  do remove-network: &id040
                     at: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
                     name: [is string, required]
                     'on': [is string, required]
-                  do remove-node: &id036
+                  do remove-node: &id041
                     at: [is string, required]
                     fails: [= "", is string]
                     force: [= false, is boolean]
                     id: [= "", is string]
                     node: [is string, required]
                     'on': [= "", is string]
-                  do remove-service: &id010
+                  do remove-service: &id011
                     at: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
@@ -1134,7 +1332,7 @@ declared:
                     peers:
                       .: [is array]
                       '[]': [is string]
-                    planes: *id005
+                    planes: *id006
                     ports:
                       .: [is array]
                       '[]': [is integer]
@@ -1145,7 +1343,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do restart: &id037
+                  do restart: &id042
                     at: [is string, required]
                     container: [= "", is string]
                     containers:
@@ -1159,8 +1357,8 @@ declared:
                       '[]': [is string]
                     optional: [= false, is boolean]
                     pick: [choice all, choice majority, choice minority, choice one, is null]
-                  do rollback: *id010
-                  do run: &id038
+                  do rollback: *id011
+                  do run: &id043
                     at: [is string, required]
                     container:
                       .: [is object, required]
@@ -1196,14 +1394,14 @@ declared:
                     fails: [= "", is string]
                     id: [= "", is string]
                     name: [is string, required]
-                  do scale: &id039
+                  do scale: &id044
                     at: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
                     'on': [= "", is string]
                     replicas: [is integer, required]
                     service: [is string, required]
-                  do slow-node: &id011
+                  do slow-node: &id012
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1221,7 +1419,7 @@ declared:
                     peers:
                       .: [is array]
                       '[]': [is string]
-                    planes: *id005
+                    planes: *id006
                     ports:
                       .: [is array]
                       '[]': [is integer]
@@ -1231,7 +1429,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do start: &id040
+                  do start: &id045
                     at: [is string, required]
                     container: [= "", is string]
                     containers:
@@ -1248,7 +1446,7 @@ declared:
                     at: [is string, required]
                     container: [is string, required]
                     id: [= "", is string]
-                  do store-member-lost: &id041
+                  do store-member-lost: &id046
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1266,7 +1464,7 @@ declared:
                     peers:
                       .: [is array]
                       '[]': [is string]
-                    planes: *id005
+                    planes: *id006
                     ports:
                       .: [is array]
                       '[]': [is integer]
@@ -1276,9 +1474,9 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do store-slow: *id011
-                  do store-unavailable: *id009
-                  do update-node: &id042
+                  do store-slow: *id012
+                  do store-unavailable: *id010
+                  do update-node: &id047
                     at: [is string, required]
                     availability: [choice active, choice drain, choice pause, is null]
                     fails: [= "", is string]
@@ -1302,7 +1500,7 @@ declared:
                       .: [is object]
                     fails: [= "", is string]
                     force: [= false, is boolean]
-                    healthcheck: *id012
+                    healthcheck: *id013
                     id: [= "", is string]
                     image: [= "", is string]
                     'on': [= "", is string]
@@ -1317,12 +1515,12 @@ declared:
                     optional: [= false, is boolean]
                     until: [is string, required]
                     within: [is string]
-                  do watch-stalled: *id009
-              traffic: &id018
+                  do watch-stalled: *id010
+              traffic: &id019
                 .: [is array]
                 '[]':
                   .: [is object]
-                  acquire: &id013
+                  acquire: &id014
                     .: [is array, is null, is object, is string]
                     '[]': [is string]
                     command:
@@ -1331,12 +1529,12 @@ declared:
                     failed: [= "", is string]
                     ok: [= "", is string]
                     values: [= "", is string]
-                  add: *id013
-                  append: *id013
+                  add: *id014
+                  append: *id014
                   appends: [is integer, is null]
-                  begin: *id013
+                  begin: *id014
                   body: [is null, is string]
-                  cas: *id013
+                  cas: *id014
                   client:
                     .: [is array, is null, is object]
                     '[]': [is string]
@@ -1345,9 +1543,9 @@ declared:
                       '[]': [is string]
                     echo: [= "", is string]
                   clients: [is integer, is null]
-                  commit: *id013
-                  dequeue: *id013
-                  enqueue: *id013
+                  commit: *id014
+                  dequeue: *id014
+                  enqueue: *id014
                   every: [is null, is string]
                   from:
                     .: [is array, is string, required]
@@ -1363,21 +1561,22 @@ declared:
                   may_lose: [is integer, is null, is string]
                   may_stay_broken: [= false, is boolean]
                   method: [choice DELETE, choice GET, choice HEAD, choice OPTIONS, choice PATCH, choice POST, choice PUT, is null]
-                  model: &id014 [= "", 'choice ', choice cas-register, choice counter, choice list-append, choice lock, choice log, choice queue, choice register,
+                  model: &id015 [= "", 'choice ', choice cas-register, choice counter, choice list-append, choice lock, choice log, choice queue, choice register,
                     choice set, choice total-queue]
                   pause: [is null, is string]
-                  read: *id013
+                  read: *id014
+                  readers: [is integer, is null]
                   reads: [is null, is number]
                   recovery: [is null, is string]
-                  release: *id013
-                  rollback: *id013
+                  release: *id014
+                  rollback: *id014
                   settle: [is null, is string]
                   status:
                     .: [is array, is integer, is null]
                     '[]': [is integer]
                   timeout: [is null, is string]
                   to: [= "", is string]
-                  write: *id013
+                  write: *id014
               why: [= "", is string]
               without:
                 .: [is array, is null]
@@ -1406,12 +1605,14 @@ declared:
             containers:
               .: [is array]
               '[]': [is string]
-            do: &id019
+            disk: [choice ext4, choice strict, is null]
+            do: &id020
               .: [is array]
-              '[]': [choice auto, choice bridge, choice clock-skew, choice command, choice delay, choice duplicate, choice full-disk, choice kill, choice lose-files,
-                choice loss, choice one-way, choice partition, choice pause, choice reorder, choice restart, choice ring, choice slow-disk]
+              '[]': [choice auto, choice bridge, choice clock-skew, choice command, choice crash-point, choice delay, choice duplicate, choice failing-disk, choice
+                  full-disk, choice kill, choice lose-files, choice loss, choice one-way, choice partition, choice pause, choice power-failure, choice reorder, choice
+                  restart, choice ring, choice slow-disk]
             every: [is array]
-            for: [is array]
+            for: [is array, is null]
             from: [is string]
             nodes:
               .: [is array]
@@ -1424,14 +1625,17 @@ declared:
               .: [is array]
               '[]': [is string]
             until: [is null, is string]
-            without: &id020
+            with:
               .: [is array]
-              '[]': [choice bridge, choice command, choice crash-point, choice delay, choice kill, choice loss, choice one-way, choice partition, choice pause, choice
-                  power-failure, choice restart, choice slow-disk]
+              '[]': [choice failing-disk, choice full-disk]
+            without: &id021
+              .: [is array]
+              '[]': [choice bridge, choice command, choice crash-point, choice delay, choice failing-disk, choice full-disk, choice kill, choice loss, choice one-way,
+                choice partition, choice pause, choice power-failure, choice restart, choice slow-disk]
         compose:
           .: [= "", is array, is string]
           '[]': [is string]
-        containers: &id021
+        containers: &id022
           '*':
             .: [is object]
             address: [= "", is string]
@@ -1469,10 +1673,24 @@ declared:
             .: [is array, is string]
             '[]': [is string]
           .: [is object]
+        finding:
+          .: [is null, is object]
+          callee: [= "", is string]
+          experiments:
+            .: [is array]
+            '[]': [is string]
+          kind: [is string, required]
+          outage: [is string]
+          service: [is string, required]
+          test_report: [= "", is string]
+          tests_service: [= "", is string]
+        idle:
+          .: [is array]
+          '[]': [is string]
         invariants:
           .: [is array]
           '[]': [is string]
-        judge: &id022
+        judge: &id023
           .: [is array]
           '[]':
             .: [is object]
@@ -1482,7 +1700,7 @@ declared:
               .: [is array]
               '[]': [is string]
             counted: [= "containers", choice containers, choice lines]
-            model: *id014
+            model: *id015
             printed: [= "", is string]
         lasts: [is string]
         may_crash:
@@ -1491,11 +1709,14 @@ declared:
         may_exit:
           .: [= true, is array, is boolean]
           '[]': [is string]
+        may_panic:
+          .: [is array, is boolean, is null]
+          '[]': [is string]
         may_stay_down:
           .: [= false, is array, is boolean]
           '[]': [is string]
-        networks: &id023
-          '*': *id015
+        networks: &id024
+          '*': *id016
           .: [is object]
         nodes: [= 3, is integer]
         place:
@@ -1521,7 +1742,7 @@ declared:
               '*': [is string]
               .: [is object]
             files: [= "", is string]
-            healthcheck: *id012
+            healthcheck: *id013
             image: [= "alpine", is string]
             max_replicas_per_node: [= 0, is integer]
             mode: [= "replicated", choice global, choice replicated]
@@ -1533,13 +1754,13 @@ declared:
               .: [is array]
               '[]': [is string]
             replicas: [is integer, is null]
-            restart_policy: *id016
-            rollback_config: *id006
+            restart_policy: *id017
+            rollback_config: *id007
             secrets:
               '*': [is string]
               .: [is object]
             stop_grace_period: [is string]
-            update_config: *id006
+            update_config: *id007
             user: [= "", is string]
           .: [is object]
         settings:
@@ -1557,13 +1778,13 @@ declared:
               .: [is array, required]
               '[]': [is string]
             within: [is string]
-        timeline: *id017
+        timeline: *id018
         title: [is string, required]
-        traffic: *id018
+        traffic: *id019
         variables:
           '*':
             .: [is array]
-            '[]': [is integer, is string]
+            '[]': [is boolean, is integer, is number, is string]
           .: [is object]
         watch:
           '*':
@@ -1700,6 +1921,22 @@ declared:
                 nodes:
                   .: [is array]
                   '[]': [is string]
+              do search:
+                at: [is string]
+                faults:
+                  .: [is array, required]
+                  '[]': [choice crash, choice cut, choice drop, choice hold, choice outage, choice repeat]
+                for: [is string]
+                retry: [= false, is boolean]
+                schedules: [= 50, is integer]
+              do send:
+                at: [is string]
+                body: [is object, required]
+                client: [= "", is string]
+                nodes:
+                  .: [is array]
+                  '[]': [is string]
+                within: [is string]
               do start:
                 at: [is string]
                 nodes:
@@ -1741,9 +1978,10 @@ declared:
           containers:
             .: [is array]
             '[]': [is string]
-          do: *id019
+          disk: [choice ext4, choice strict, is null]
+          do: *id020
           every: [is array]
-          for: [is array]
+          for: [is array, is null]
           from: [= "0s", is string]
           nodes:
             .: [is array]
@@ -1756,21 +1994,38 @@ declared:
             .: [is array]
             '[]': [is string]
           until: [is null, is string]
-          without: *id020
+          with:
+            .: [is array]
+            '[]': [choice failing-disk, choice full-disk]
+          without: *id021
       compose:
         .: [= "", is array, is string]
         '[]': [is string]
-      containers: *id021
+      containers: *id022
       data:
         '*':
           .: [is array, is string]
           '[]': [is string]
         .: [is object]
+      finding:
+        .: [is null, is object]
+        callee: [= "", is string]
+        experiments:
+          .: [is array]
+          '[]': [is string]
+        kind: [is string, required]
+        outage: [= "1m", is string]
+        service: [is string, required]
+        test_report: [= "", is string]
+        tests_service: [= "", is string]
       format_version: [= 1, is integer]
+      idle:
+        .: [is array]
+        '[]': [is string]
       invariants:
         .: [is array]
         '[]': [is string]
-      judge: *id022
+      judge: *id023
       lasts: [= "0s", is string]
       may_crash:
         .: [= false, is array, is boolean]
@@ -1778,10 +2033,13 @@ declared:
       may_exit:
         .: [= true, is array, is boolean]
         '[]': [is string]
+      may_panic:
+        .: [is array, is boolean, is null]
+        '[]': [is string]
       may_stay_down:
         .: [= false, is array, is boolean]
         '[]': [is string]
-      networks: *id023
+      networks: *id024
       nodes: [= 3, is integer]
       place:
         '*':
@@ -1806,7 +2064,7 @@ declared:
             '*': [is string]
             .: [is object]
           files: [= "", is string]
-          healthcheck: &id027
+          healthcheck: &id029
             .: [is null, is object]
             interval: [= "30s", is string]
             retries: [= 3, is integer]
@@ -1824,13 +2082,13 @@ declared:
             .: [is array]
             '[]': [is string]
           replicas: [is integer, is null]
-          restart_policy: &id028
+          restart_policy: &id030
             .: [is null, is object]
             condition: [= "any", choice any, choice none, choice on-failure]
             delay: [= "5s", is string]
             max_attempts: [= 0, is integer]
             window: [= "0s", is string]
-          rollback_config: &id024
+          rollback_config: &id025
             .: [is null, is object]
             delay: [= "0s", is string]
             failure_action: [= "pause", choice continue, choice pause, choice rollback]
@@ -1842,7 +2100,7 @@ declared:
             '*': [is string]
             .: [is object]
           stop_grace_period: [= "10s", is string]
-          update_config: *id024
+          update_config: *id025
           user: [= "", is string]
         .: [is object]
       settings:
@@ -1864,8 +2122,9 @@ declared:
         .: [is array]
         '[]':
           .: [is object]
-          do backends-kept: *id009
-          do bandwidth: *id025
+          do answer: *id026
+          do backends-kept: *id010
+          do bandwidth: *id027
           do clock-skew:
             at: [is string, required]
             containers:
@@ -1884,7 +2143,7 @@ declared:
             peers:
               .: [is array]
               '[]': [is string]
-            planes: *id005
+            planes: *id006
             ports:
               .: [is array]
               '[]': [is integer]
@@ -1908,9 +2167,9 @@ declared:
             undo:
               .: [is array]
               '[]': [is string]
-          do connect: *id007
-          do corrupt: *id008
-          do create-network: *id026
+          do connect: *id008
+          do corrupt: *id009
+          do create-network: *id028
           do create-service:
             at: [is string, required]
             fails: [= "", is string]
@@ -1933,7 +2192,7 @@ declared:
                 '*': [is string]
                 .: [is object]
               files: [= "", is string]
-              healthcheck: *id027
+              healthcheck: *id029
               image: [= "alpine", is string]
               max_replicas_per_node: [= 0, is integer]
               mode: [= "replicated", choice global, choice replicated]
@@ -1945,15 +2204,15 @@ declared:
                 .: [is array]
                 '[]': [is string]
               replicas: [is integer, is null]
-              restart_policy: *id028
-              rollback_config: *id024
+              restart_policy: *id030
+              rollback_config: *id025
               secrets:
                 '*': [is string]
                 .: [is object]
               stop_grace_period: [= "10s", is string]
-              update_config: *id024
+              update_config: *id025
               user: [= "", is string]
-          do damage: *id029
+          do damage: *id031
           do delay:
             at: [is string, required]
             containers:
@@ -1973,7 +2232,7 @@ declared:
             peers:
               .: [is array]
               '[]': [is string]
-            planes: *id005
+            planes: *id006
             ports:
               .: [is array]
               '[]': [is integer]
@@ -1983,7 +2242,8 @@ declared:
             to:
               .: [is array]
               '[]': [is string]
-          do disconnect: *id007
+          do delay-call: *id032
+          do disconnect: *id008
           do disk:
             at: [is string, required]
             container: [= "", is string]
@@ -1993,7 +2253,7 @@ declared:
             full: [= false, is boolean]
             id: [= "", is string]
             node: [= "", is string]
-          do duplicate: *id008
+          do duplicate: *id009
           do exec:
             at: [is string, required]
             background: [= false, is boolean]
@@ -2043,13 +2303,14 @@ declared:
             to: [= "", is string]
             update: [choice completed, choice paused, choice rollback_completed, choice rollback_paused, choice updating, is null]
             within: [= "0s", is string]
-          do flows-kept: *id009
+          do flows-kept: *id010
           do heal:
             at: [is string, required]
             id: [= "", is string]
             ids:
               .: [is array]
               '[]': [is string]
+          do hold-reply: *id033
           do kill:
             at: [is string, required]
             container: [= "", is string]
@@ -2068,16 +2329,18 @@ declared:
             pick: [choice all, choice majority, choice minority, choice one, is null]
             point:
               .: [is null, is object]
-              call: [choice create, choice remove, choice rename, choice sync, choice truncate, is null]
+              call: [choice create, choice remove, choice rename, choice sync, choice truncate, choice write, is null]
               file: [= "", is string]
               nth: [is integer, is null]
+              sweep: [= false, is boolean]
               when: [choice after, choice before, is null]
               within: [= "10s", is string]
             power: [= false, is boolean]
-          do lose-reply: *id030
-          do loss: *id031
-          do mtu: *id032
-          do name-server-silent: *id009
+          do lose-reply: *id034
+          do lose-request: *id035
+          do loss: *id036
+          do mtu: *id037
+          do name-server-silent: *id010
           do partition:
             at: [is string, required]
             containers:
@@ -2104,7 +2367,7 @@ declared:
             peers:
               .: [is array]
               '[]': [is string]
-            planes: *id005
+            planes: *id006
             ports:
               .: [is array]
               '[]': [is integer]
@@ -2115,16 +2378,16 @@ declared:
             to:
               .: [is array]
               '[]': [is string]
-          do pause: *id033
-          do port-dead: *id034
+          do pause: *id038
+          do port-dead: *id039
           do remove:
             at: [is string, required]
             container: [is string, required]
             fails: [= "", is string]
             id: [= "", is string]
-          do remove-network: *id035
-          do remove-node: *id036
-          do remove-service: *id010
+          do remove-network: *id040
+          do remove-node: *id041
+          do remove-service: *id011
           do reorder:
             at: [is string, required]
             containers:
@@ -2143,7 +2406,7 @@ declared:
             peers:
               .: [is array]
               '[]': [is string]
-            planes: *id005
+            planes: *id006
             ports:
               .: [is array]
               '[]': [is integer]
@@ -2154,20 +2417,20 @@ declared:
             to:
               .: [is array]
               '[]': [is string]
-          do restart: *id037
-          do rollback: *id010
-          do run: *id038
-          do scale: *id039
-          do slow-node: *id011
-          do start: *id040
+          do restart: *id042
+          do rollback: *id011
+          do run: *id043
+          do scale: *id044
+          do slow-node: *id012
+          do start: *id045
           do stop:
             at: [is string, required]
             container: [is string, required]
             id: [= "", is string]
-          do store-member-lost: *id041
-          do store-slow: *id011
-          do store-unavailable: *id009
-          do update-node: *id042
+          do store-member-lost: *id046
+          do store-slow: *id012
+          do store-unavailable: *id010
+          do update-node: *id047
           do update-service:
             at: [is string, required]
             command:
@@ -2181,7 +2444,7 @@ declared:
               .: [is object]
             fails: [= "", is string]
             force: [= false, is boolean]
-            healthcheck: *id027
+            healthcheck: *id029
             id: [= "", is string]
             image: [= "", is string]
             'on': [= "", is string]
@@ -2196,13 +2459,13 @@ declared:
             optional: [= false, is boolean]
             until: [is string, required]
             within: [= "1m", is string]
-          do watch-stalled: *id009
+          do watch-stalled: *id010
       title: [is string, required]
-      traffic: *id018
+      traffic: *id019
       variables:
         '*':
           .: [is array]
-          '[]': [is integer, is string]
+          '[]': [is boolean, is integer, is number, is string]
         .: [is object]
       watch:
         '*':
@@ -2223,7 +2486,7 @@ declared:
       .: [is object]
       action: [is string, required]
       at: [is null, is string, required]
-      calls: &id043
+      calls: &id048
         .: [is array]
         '[]':
           .: [is object]
@@ -2283,7 +2546,7 @@ declared:
       sequence: [is integer, required]
       started: [is string, required]
       status: [choice offline, choice online, required]
-      store: *id043
+      store: *id048
       store_connected: [= false, is boolean]
       tasks:
         '*':
@@ -2311,9 +2574,10 @@ declared:
       14-raft, 15-rpc, 16-causal, 17-quorum, 18-commit, 19-routing, 20-ipv6]
     pytest11: [shoal]
     scenario list-invariants: [apart, balanced, cuts, frames, given-once, held, leaks, led, linear, members, names, replicas, secrets, tables, views]
-    scenario list-steps: [backends-kept, bandwidth, clock-skew, command, connect, corrupt, create-network, create-service, damage, delay, disconnect, disk, duplicate,
-      exec, expect, flows-kept, heal, kill, lose-reply, loss, mtu, name-server-silent, partition, pause, port-dead, remove, remove-network, remove-node, remove-service,
-      reorder, restart, rollback, run, scale, slow-node, start, stop, store-member-lost, store-slow, store-unavailable, update-node, update-service, wait, watch-stalled]
+    scenario list-steps: [answer, backends-kept, bandwidth, clock-skew, command, connect, corrupt, create-network, create-service, damage, delay, delay-call, disconnect,
+      disk, duplicate, exec, expect, flows-kept, heal, hold-reply, kill, lose-reply, lose-request, loss, mtu, name-server-silent, partition, pause, port-dead, remove,
+      remove-network, remove-node, remove-service, reorder, restart, rollback, run, scale, slow-node, start, stop, store-member-lost, store-slow, store-unavailable,
+      update-node, update-service, wait, watch-stalled]
   pytest_plugin: [--live, --seeds, --shoal-live, --shoal-seeds, '@pytest.mark.swarm', swarm, swarm_seed]
   python:
     shoal:
@@ -2357,10 +2621,12 @@ declared:
         ():
           apart: ['#5', = None]
           code: ['#1', required]
+          facts: ['#7', = None]
           is_late: ['#4', = False]
           is_unsent: ['#3', = False]
+          status: ['#6', = 0]
           text: ['#2', required]
-        .: [apart, code, is_late, is_unsent, streams, text]
+        .: [apart, code, facts, is_late, is_unsent, status, streams, text]
       Swarm:
         .: [containers, faults, finish, heal, hosts, is_simulated, logs, now, random, seed, story, verdict]
         compose:
@@ -2453,11 +2719,11 @@ declared:
           scenario: ['#1', required]
           seed: ['#2', = 0]
         ->:
-          .: [as_json, is object, risks, verdict]
+          .: [as_json, is object, risks, verdict, with_further_outcome, with_outcomes]
           allowed:
             .: [is array]
             '[]': [is string]
-          answers: &id053
+          answers: &id061
             .: [is array]
             '[]':
               .: [is object]
@@ -2478,11 +2744,12 @@ declared:
               location: [is string]
               message: [is string]
               must_be_reached: [is boolean]
-          broken: &id044
+          broken: &id051
             .: [is array]
             '[]':
               .: [is object]
               at: [is number]
+              cause: [is string]
               checker: [is string]
               exchanges:
                 .: [is array]
@@ -2491,6 +2758,20 @@ declared:
                   at: [is number]
                   what: [is string]
                   who: [is string]
+              harm: &id049
+                .: [is null, is object]
+                is_lasting: [is boolean]
+                remark: [is string]
+                seen_at: [is number]
+                since: [is number]
+                steps:
+                  .: [is array]
+                  '[]': [is integer]
+                until: [is number]
+                written_at: [is null, is number]
+              harm_seen_at: [is number]
+              is_certain: [is boolean]
+              is_unknown: [is boolean]
               judged_as: [is string]
               kind: [is string]
               labelled: [is string]
@@ -2510,13 +2791,111 @@ declared:
                   what: [is string]
                   who: [is string]
               sentence: [is string]
+              statement: [is string]
               subject: [is string]
               text: [is string]
+          checks:
+            .: [is array]
+            '[]':
+              .: [is object]
+              check: [is string]
+              detail: [is string]
+              state: [choice held, choice unchecked, choice violated, choice waived]
+              subject: [is string]
+              verdict: &id053
+                .: [is object]
+                discounted:
+                  .: [is array]
+                  '[]':
+                    .: [is object]
+                    cause: [is string]
+                    finding: &id050
+                      .: [is object]
+                      at: [is number]
+                      cause: [is string]
+                      exchanges:
+                        .: [is array]
+                        '[]':
+                          .: [is object]
+                          at: [is number]
+                          what: [is string]
+                          who: [is string]
+                      harm: *id049
+                      is_certain: [is boolean]
+                      is_unknown: [is boolean]
+                      judged_as: [is string]
+                      kind: [choice aborted read, choice anomaly, choice assertion, choice backwards, choice broken program, choice broken rule, choice check, choice
+                          contradicting lists, choice contradiction, choice crash, choice doubled append, choice doubled id, choice doubled message, choice doubled
+                          value, choice doubled write, choice exit, choice failed write that happened, choice flood, choice impossible answer, choice impossible sum,
+                        choice intermediate read, choice invariant, choice invented value, choice item dequeued twice, choice judge, choice lost append, choice lost
+                          item, choice lost message, choice lost value, choice lost write, choice malformed answer, choice missing value, choice no answer, choice
+                          not available, choice not strict-serializable, choice own write ignored, choice printed, choice printed too often, choice printed too seldom,
+                        choice recovery, choice refused value, choice removed element, choice replicas differ, choice skipped message, choice stale value, choice
+                          step, choice traffic, choice two holders, choice two messages, choice two senders, choice undecided, choice unexpected answer, choice value
+                          from nowhere, choice watch, choice wrong echo, choice wrong order, choice wrong sum]
+                      operations:
+                        .: [is array]
+                        '[]':
+                          .: [argument, is object, result]
+                          begin: [is number]
+                          client: [is string]
+                          end: [is number]
+                          function: [is string]
+                          key: [is object]
+                          outcome: [choice failed, choice ok, choice unknown]
+                          phase: [choice final, choice first, choice marker, choice run]
+                          server: [is string]
+                      packets:
+                        .: [is array]
+                        '[]':
+                          .: [is object]
+                          at: [is number]
+                          what: [is string]
+                          who: [is string]
+                      printed:
+                        .: [is array]
+                        '[]':
+                          .: [is object]
+                          at: [is number]
+                          what: [is string]
+                          who: [is string]
+                      sentence: [is string]
+                      statement: [is string]
+                      subject: [is string]
+                    reason: [is string]
+                findings:
+                  .: [is array]
+                  '[]': *id050
+                undecided:
+                  .: [is array]
+                  '[]': [is string]
+              waived_by: [is string]
+          coverage:
+            .: [is null, is object]
+            absences: [is integer]
+            drawn_kinds:
+              .: [is array]
+              '[]': [is string]
+            effective_kinds:
+              .: [is array]
+              '[]': [is string]
+            hit_points:
+              .: [is array]
+              '[]': [is string]
+            longest_partition_s: [is number]
+            may_lack_points: [is boolean]
+            never_drawn:
+              .: [is array]
+              '[]': [is string]
+            seen_points:
+              .: [is array]
+              '[]': [is string]
+            went_on: [is integer]
           engine_reason: [is string]
           errors:
             .: [is array]
             '[]': [is string]
-          failures: *id044
+          failures: *id051
           faults:
             .: [is array]
             '[]':
@@ -2537,8 +2916,18 @@ declared:
               notes:
                 .: [is array]
                 '[]': [is string]
+              point:
+                .: [is null, is object]
+                call: [choice create, choice remove, choice rename, choice sync, choice truncate, choice write, is null]
+                file: [is string]
+                nth: [is integer, is null]
+                tried:
+                  .: [is array, is null]
+                  '[]': [is string]
+                when: [choice after, choice before, is null]
               step: [is integer]
               swarm_hits: [is integer]
+              undone: [is string]
               unit: [choice DNS message, choice call, choice clock reading, choice container, choice disk call, choice file, choice node, choice packet, choice store
                   member]
               unreached: [is string]
@@ -2624,6 +3013,8 @@ declared:
             '[]':
               .: [is object]
               at: [is number]
+              cause: [is string]
+              is_unknown: [is boolean]
               ok: [is boolean]
               said: [is string]
               status: [is integer]
@@ -2684,7 +3075,7 @@ declared:
                 .: [is array]
                 '[]':
                   .: [is object]
-                  after: &id045
+                  after: &id052
                     .: [is null, is object]
                     error_rate: [is number]
                     failed: [is integer]
@@ -2693,8 +3084,8 @@ declared:
                     p99_s: [is number]
                     requests: [is integer]
                   at: [is number]
-                  before: *id045
-                  during: *id045
+                  before: *id052
+                  during: *id052
                   step: [is integer]
                   what: [is string]
               name: [is string]
@@ -2797,61 +3188,7 @@ declared:
                   during: [is integer]
                   step: [is integer]
               sentence: [is string]
-              verdict:
-                .: [is object]
-                findings:
-                  .: [is array]
-                  '[]':
-                    .: [is object]
-                    at: [is number]
-                    exchanges:
-                      .: [is array]
-                      '[]':
-                        .: [is object]
-                        at: [is number]
-                        what: [is string]
-                        who: [is string]
-                    judged_as: [is string]
-                    kind: [choice aborted read, choice anomaly, choice assertion, choice backwards, choice broken program, choice broken rule, choice check, choice
-                        contradicting lists, choice contradiction, choice crash, choice doubled append, choice doubled id, choice doubled message, choice doubled
-                        value, choice doubled write, choice exit, choice failed write that happened, choice flood, choice impossible answer, choice impossible sum,
-                      choice intermediate read, choice invariant, choice invented value, choice item dequeued twice, choice judge, choice lost append, choice lost
-                        item, choice lost message, choice lost value, choice lost write, choice malformed answer, choice missing value, choice no answer, choice not
-                        available, choice not strict-serializable, choice own write ignored, choice printed, choice printed too often, choice printed too seldom,
-                      choice recovery, choice refused value, choice removed element, choice replicas differ, choice skipped message, choice stale value, choice step,
-                      choice traffic, choice two holders, choice two messages, choice two senders, choice undecided, choice unexpected answer, choice value from nowhere,
-                      choice watch, choice wrong echo, choice wrong order, choice wrong sum]
-                    operations:
-                      .: [is array]
-                      '[]':
-                        .: [argument, is object, result]
-                        begin: [is number]
-                        client: [is string]
-                        end: [is number]
-                        function: [is string]
-                        key: [is object]
-                        outcome: [choice failed, choice ok, choice unknown]
-                        phase: [choice final, choice first, choice marker, choice run]
-                        server: [is string]
-                    packets:
-                      .: [is array]
-                      '[]':
-                        .: [is object]
-                        at: [is number]
-                        what: [is string]
-                        who: [is string]
-                    printed:
-                      .: [is array]
-                      '[]':
-                        .: [is object]
-                        at: [is number]
-                        what: [is string]
-                        who: [is string]
-                    sentence: [is string]
-                    subject: [is string]
-                undecided:
-                  .: [is array]
-                  '[]': [is string]
+              verdict: *id053
           world: [is string]
       simulated:
         ():
@@ -2872,7 +3209,7 @@ declared:
           ():
             result: ['#1', = None]
             server: ['#2', = '']
-      CasRegister: &id047
+      CasRegister: &id055
         ():
           initial: ['#1', = None]
         .: [initial, knows_clients, reads]
@@ -2909,15 +3246,21 @@ declared:
       Finding:
         ():
           at: ['#3', required]
+          cause: ['#10', = '']
           exchanges: ['#7', = ()]
+          harm: ['#14', = None]
+          is_certain: ['#12', = False]
+          is_unknown: ['#13', = False]
           judged_as: ['#9', = '']
           kind: ['#1', required]
           operations: ['#4', = ()]
           packets: ['#6', = ()]
           printed: ['#8', = ()]
           sentence: ['#2', required]
+          statement: ['#11', = '']
           subject: ['#5', = '']
-        .: [at, checker, exchanges, judged_as, kind, labelled, name, operations, packets, printed, sentence, subject, text]
+        .: [at, cause, checker, exchanges, harm, harm_seen_at, is_certain, is_unknown, judged_as, kind, labelled, name, operations, packets, printed, sentence, statement,
+          subject, text]
       History:
         ():
           clock: ['#1', required]
@@ -2956,7 +3299,7 @@ declared:
         verdict:
           ():
             level: ['#1', required]
-      Lock: &id046
+      Lock: &id054
         .: [initial, knows_clients, reads]
         relevant:
           ():
@@ -2969,7 +3312,7 @@ declared:
         unknown:
           ():
             operation: ['#1', required]
-      Model: *id046
+      Model: *id054
       Operation:
         ():
           argument: ['#4', = None]
@@ -2990,14 +3333,15 @@ declared:
         FAILED: [= 'failed']
         OK: [= 'ok']
         UNKNOWN: [= 'unknown']
-      Queue: *id046
-      Register: *id047
-      Set: *id046
+      Queue: *id054
+      Register: *id055
+      Set: *id054
       Verdict:
         ():
+          discounted: [= ()]
           findings: ['#1', = ()]
           undecided: ['#2', = ()]
-        .: [as_json, decision, exit_code, findings, require, undecided, word]
+        .: [as_json, decision, discounted, exit_code, findings, require, undecided, word]
       at_least:
         ():
           counted: [= 'containers']
@@ -3028,6 +3372,7 @@ declared:
           operations: ['#1', required]
       linearizable:
         ():
+          earliest: [= False]
           every_key: [= False]
           model: ['#2', required]
           must_read: [= False]
@@ -3141,38 +3486,45 @@ declared:
       node.rpc.v1.CaptureRequest: [container = 1, drops_only = 4, expression = 3, frame_bytes_max = 5, network = 2, passive = 6, sealed = 7, with_keys = 8]
       node.rpc.v1.CaptureResponse: [again = 10, at = 4, faults = 9, frames = 6, interfaces = 1, keys = 12, left_out = 8, lengths = 5, points = 2, told_until = 11,
         wall_offset_s = 7, where = 3]
-      node.rpc.v1.ChaosService: [Heal, Inject, List]
-      node.rpc.v1.CheckerStateResponse: [back_ends = 10, endpoints = 5, published = 7, records = 9, revision = 1, running = 4, store_connected = 2, taken = 6, unaccounted
-          = 8, zones = 3]
+      node.rpc.v1.ChaosService: [FollowCalls, Heal, Inject, List]
+      node.rpc.v1.CheckSuspectsRequest: [sender = 1, suspects = 2]
+      node.rpc.v1.CheckSuspectsResponse: [is_cut_off = 2, unreached = 1]
+      node.rpc.v1.CheckerStateResponse: [back_ends = 10, endpoints = 5, ineffective_changes = 12, published = 7, records = 9, revision = 1, running = 4, store_connected
+          = 2, taken = 6, unaccounted = 8, unreachable = 11, zones = 3]
       node.rpc.v1.ClockSkew: [offset_s = 2, rate = 1]
       node.rpc.v1.Corrupt: [rate = 1]
       node.rpc.v1.Delay: [delay_s = 1, jitter_s = 2]
+      node.rpc.v1.DelayedCall: [delay_s = 5, outside = 4, request = 1, skip = 2, times = 3]
       node.rpc.v1.DropCount: [count = 3, name = 1, segment = 2]
       node.rpc.v1.DropsResponse: [drops = 1]
       node.rpc.v1.Duplicate: [rate = 1]
       node.rpc.v1.EspKey: [destination = 2, key = 4, source = 1, spi = 3]
-      node.rpc.v1.Fault: [bandwidth = 16, clock_skew = 19, corrupt = 15, delay = 12, duplicate = 14, fault_id = 1, hits = 4, loss = 11, lost_reply = 20, mtu_limit
-          = 17, partition = 10, remaining_s = 2, reorder = 13, scope = 3, stalled_watch = 18]
+      node.rpc.v1.Fault: [bandwidth = 16, clock_skew = 19, corrupt = 15, delay = 12, delayed_call = 24, duplicate = 14, fault_id = 1, forged_answer = 23, held_reply
+          = 22, hits = 4, loss = 11, lost_reply = 20, lost_request = 21, mtu_limit = 17, partition = 10, remaining_s = 2, reorder = 13, scope = 3, stalled_watch =
+          18, unread = 5]
       node.rpc.v1.FaultChange: [at = 2, fault = 1, is_over = 3]
-      node.rpc.v1.FaultCount: [fault_id = 1, hits = 2, is_over = 4, matched = 3, number = 5, own_hits = 6, own_matched = 7]
+      node.rpc.v1.FaultCount: [dropped_peers = 9, fault_id = 1, hits = 2, is_over = 4, matched = 3, number = 5, own_hits = 6, own_matched = 7, unread = 8]
+      node.rpc.v1.ForgedAnswer: [outside = 4, request = 1, skip = 2, status = 5, times = 3]
       node.rpc.v1.ForwardingRow: [age_s = 4, mac = 1, port = 2, vtep = 3]
       node.rpc.v1.HealRequest: [all = 2, fault_ids = 1]
       node.rpc.v1.HealResponse: [fault_ids = 1, is_pending = 2]
-      node.rpc.v1.InjectRequest: [bandwidth = 16, clock_skew = 19, corrupt = 15, delay = 12, duplicate = 14, duration_s = 2, fault_id = 1, loss = 11, lost_reply =
-          20, mtu_limit = 17, partition = 10, reorder = 13, scope = 3, stalled_watch = 18]
+      node.rpc.v1.HeldReply: [outside = 4, request = 1, skip = 2, times = 3, until_next_request = 5]
+      node.rpc.v1.InjectRequest: [bandwidth = 16, clock_skew = 19, corrupt = 15, delay = 12, delayed_call = 24, duplicate = 14, duration_s = 2, fault_id = 1, forged_answer
+          = 23, held_reply = 22, loss = 11, lost_reply = 20, lost_request = 21, mtu_limit = 17, partition = 10, reorder = 13, scope = 3, stalled_watch = 18]
       node.rpc.v1.InjectResponse: [fault_id = 1, warning = 2]
       node.rpc.v1.InspectionService: [Capture, CheckerState, Drops, Overview, Status, Tables]
       node.rpc.v1.ListRequest: [with_counts = 1]
       node.rpc.v1.ListResponse: [counts = 2, faults = 1]
       node.rpc.v1.LogService: [SetLevel, SyncOutput]
       node.rpc.v1.Loss: [burst = 2, rate = 1]
-      node.rpc.v1.LostReply: [request = 1]
+      node.rpc.v1.LostReply: [outside = 4, request = 1, skip = 2, times = 3]
+      node.rpc.v1.LostRequest: [outside = 4, request = 1, silent = 5, skip = 2, times = 3]
       node.rpc.v1.MemberStatus: [answered_ago_s = 6, control_address = 4, failures = 7, lan_address = 2, name = 1, round_trip_s = 5, underlay_address = 3]
       node.rpc.v1.MtuLimit: [mtu = 1]
       node.rpc.v1.NameRow: [addresses = 2, name = 1]
       node.rpc.v1.NeighborRow: [address = 1, mac = 2, vtep = 3]
       node.rpc.v1.NodePort: [number = 2, protocol = 1]
-      node.rpc.v1.NodeService: [Announce, Probe, ReadLog]
+      node.rpc.v1.NodeService: [Announce, CheckSuspects, Probe, ReadLog]
       node.rpc.v1.OpenPort: [address = 3, container = 1, number = 4, protocol = 2]
       node.rpc.v1.Outer: [destination = 2, is_sealed = 5, source = 1, udp_port = 4, vni = 3]
       node.rpc.v1.OverviewResponse: [faults = 2, now = 3, overview = 1]
@@ -3186,8 +3538,8 @@ declared:
       node.rpc.v1.SegmentTables: [back_ends = 6, forwarding = 3, neighbors = 4, ports = 5, segment = 1, vni = 2]
       node.rpc.v1.SetLevelRequest: [level = 1]
       node.rpc.v1.SetLevelResponse: [before = 1]
-      node.rpc.v1.StatusResponse: [containers = 11, containers_running = 12, id = 2, members = 10, memory_bytes = 13, name = 1, newest_announced = 6, now = 16, open_ports
-          = 15, revision = 5, revision_ago_s = 14, role = 3, started = 4, store_connected = 7, store_reason = 9, store_since_ago_s = 8]
+      node.rpc.v1.StatusResponse: [containers = 11, containers_running = 12, id = 2, ineffective_changes = 30, members = 10, memory_bytes = 13, name = 1, newest_announced
+          = 6, now = 16, open_ports = 15, revision = 5, revision_ago_s = 14, role = 3, started = 4, store_connected = 7, store_reason = 9, store_since_ago_s = 8]
       node.rpc.v1.StoredItem: [key = 1, revision = 3, value = 2]
       node.rpc.v1.TablesRequest: [segment = 1]
       node.rpc.v1.TablesResponse: [segments = 1]
@@ -3209,10 +3561,10 @@ declared:
       PUT: [/containers/*/archive, /volumes/*]
   settings:
     flags: [--authority, --bridge-macs, --broker, --cable-port, --certificates, --cluster, --config, --control-port, --cpus, --data-port, --default-addr-pool, --default-addr-pool-mask-length,
-      --default-address-pool, --directory, --engine-address, --generic-resources, --help, --host-ports, --icc, --insecure-registries, --internet, --join, --join-port,
-      --join-token, --key-rotation-s, --lan-address, --lan-gateway, --lan-hairpin, --lan-routes, --layer-store, --lease-s, --listen-address, --log-file, --log-format,
-      --log-level, --memory, --metrics-password-file, --metrics-port, --name, --node-down-after-s, --plugin-patience-s, --plugin-timeout-s, --plugins, --python, --registry-mirror,
-      --role, --seed, --socket, --store, --store-starter, --underlay-address, -h]
+      --default-address-pool, --directory, --engine-address, --generic-resources, --help, --host-ports, --icc, --idle-pause-s, --insecure-registries, --internet,
+      --join, --join-port, --join-token, --key-rotation-s, --lan-address, --lan-gateway, --lan-hairpin, --lan-routes, --layer-store, --lease-s, --listen-address,
+      --log-file, --log-format, --log-level, --memory, --metrics-password-file, --metrics-port, --name, --node-down-after-s, --operator-port, --plugin-patience-s,
+      --plugin-timeout-s, --plugins, --python, --registry-mirror, --role, --seed, --socket, --store, --store-starter, --underlay-address, -h]
     keys:
       .: [lan_routes, neighbors, static_peers]
       authority: [= None]
@@ -3232,6 +3584,7 @@ declared:
       generic_resources: [= ()]
       host_ports: [= ()]
       icc: [= True]
+      idle_pause_s: [= 0.0]
       insecure_registries: [= ()]
       internet: [= True]
       join: [= '']
@@ -3252,6 +3605,7 @@ declared:
       metrics_port: [= 9323]
       name: [required]
       node_down_after_s: [= 15.0]
+      operator_port: [= 2382]
       plugin_patience_s: [= 30.0]
       plugin_timeout_s: [= 30.0]
       plugins: [= None]
@@ -3265,13 +3619,14 @@ declared:
       underlay_address: [= '127.0.0.2']
     variables: [SHOAL_NODE_AUTHORITY, SHOAL_NODE_BRIDGE_MACS, SHOAL_NODE_BROKER, SHOAL_NODE_CABLE_PORT, SHOAL_NODE_CERTIFICATES, SHOAL_NODE_CLUSTER, SHOAL_NODE_CONTROL_PORT,
       SHOAL_NODE_CPUS, SHOAL_NODE_DATA_PORT, SHOAL_NODE_DEFAULT_ADDRESS_POOLS, SHOAL_NODE_DEFAULT_ADDR_POOL, SHOAL_NODE_DEFAULT_ADDR_POOL_MASK_LENGTH, SHOAL_NODE_DIRECTORY,
-      SHOAL_NODE_ENGINE_ADDRESS, SHOAL_NODE_GENERIC_RESOURCES, SHOAL_NODE_HOST_PORTS, SHOAL_NODE_ICC, SHOAL_NODE_INSECURE_REGISTRIES, SHOAL_NODE_INTERNET, SHOAL_NODE_JOIN,
-      SHOAL_NODE_JOIN_PORT, SHOAL_NODE_JOIN_TOKEN, SHOAL_NODE_KEY_ROTATION_S, SHOAL_NODE_LAN_ADDRESS, SHOAL_NODE_LAN_GATEWAY, SHOAL_NODE_LAN_HAIRPIN, SHOAL_NODE_LAN_ROUTES,
-      SHOAL_NODE_LAYER_STORE, SHOAL_NODE_LEASE_S, SHOAL_NODE_LISTEN_ADDRESS, SHOAL_NODE_LOG_FILE, SHOAL_NODE_LOG_FORMAT, SHOAL_NODE_LOG_LEVEL, SHOAL_NODE_MEMORY,
-      SHOAL_NODE_METRICS_PASSWORD_FILE, SHOAL_NODE_METRICS_PORT, SHOAL_NODE_NAME, SHOAL_NODE_NEIGHBORS, SHOAL_NODE_NODE_DOWN_AFTER_S, SHOAL_NODE_PLUGINS, SHOAL_NODE_PLUGIN_PATIENCE_S,
-      SHOAL_NODE_PLUGIN_TIMEOUT_S, SHOAL_NODE_PYTHON, SHOAL_NODE_REGISTRY_MIRROR, SHOAL_NODE_ROLE, SHOAL_NODE_SEED, SHOAL_NODE_SOCKET, SHOAL_NODE_STATIC_PEERS, SHOAL_NODE_STORE,
-      SHOAL_NODE_STORE_STARTER, SHOAL_NODE_UNDERLAY_ADDRESS]
-  variables: [SHOAL_CLUSTER, SHOAL_GUEST_MEMORY_MB, SHOAL_GUEST_SECONDS, SHOAL_HOME, SHOAL_KERNEL_SOURCE, SHOAL_NODE_REGISTRY_MIRROR, SHOAL_TIMEOUT_FACTOR, SHOAL_WEB_PORTS]
+      SHOAL_NODE_ENGINE_ADDRESS, SHOAL_NODE_GENERIC_RESOURCES, SHOAL_NODE_HOST_PORTS, SHOAL_NODE_ICC, SHOAL_NODE_IDLE_PAUSE_S, SHOAL_NODE_INSECURE_REGISTRIES, SHOAL_NODE_INTERNET,
+      SHOAL_NODE_JOIN, SHOAL_NODE_JOIN_PORT, SHOAL_NODE_JOIN_TOKEN, SHOAL_NODE_KEY_ROTATION_S, SHOAL_NODE_LAN_ADDRESS, SHOAL_NODE_LAN_GATEWAY, SHOAL_NODE_LAN_HAIRPIN,
+      SHOAL_NODE_LAN_ROUTES, SHOAL_NODE_LAYER_STORE, SHOAL_NODE_LEASE_S, SHOAL_NODE_LISTEN_ADDRESS, SHOAL_NODE_LOG_FILE, SHOAL_NODE_LOG_FORMAT, SHOAL_NODE_LOG_LEVEL,
+      SHOAL_NODE_MEMORY, SHOAL_NODE_METRICS_PASSWORD_FILE, SHOAL_NODE_METRICS_PORT, SHOAL_NODE_NAME, SHOAL_NODE_NEIGHBORS, SHOAL_NODE_NODE_DOWN_AFTER_S, SHOAL_NODE_OPERATOR_PORT,
+      SHOAL_NODE_PLUGINS, SHOAL_NODE_PLUGIN_PATIENCE_S, SHOAL_NODE_PLUGIN_TIMEOUT_S, SHOAL_NODE_PYTHON, SHOAL_NODE_REGISTRY_MIRROR, SHOAL_NODE_ROLE, SHOAL_NODE_SEED,
+      SHOAL_NODE_SOCKET, SHOAL_NODE_STATIC_PEERS, SHOAL_NODE_STORE, SHOAL_NODE_STORE_STARTER, SHOAL_NODE_UNDERLAY_ADDRESS]
+  variables: [SHOAL_CLUSTER, SHOAL_GUEST_MEMORY_MB, SHOAL_GUEST_SECONDS, SHOAL_HOME, SHOAL_KERNEL_SOURCE, SHOAL_LOCAL_IMAGES, SHOAL_NODE_INTERNET, SHOAL_NODE_REGISTRY_MIRROR,
+    SHOAL_TIMEOUT_FACTOR, SHOAL_WEB_PORTS]
 doctor:
   doctor:
     .: [is array]
@@ -3284,14 +3639,14 @@ labs:
   grade:
     .: [is object]
     grades:
-      '*': &id049
+      '*': &id057
         .: [is object]
         answers:
           '*': [is string]
           .: [is object]
         digest: [is string]
         lab: [is string]
-        marks: &id048
+        marks: &id056
           .: [is array]
           '[]':
             .: [is object]
@@ -3304,10 +3659,13 @@ labs:
             state: [is string]
             undecided: [is boolean]
             why: [is string]
+        needs_review: [is boolean]
         notes: [is array]
         passed: [is boolean]
         points: [is number]
         points_max: [is number]
+        points_undecided: [is number]
+        real_programs: [is boolean]
         remarks: [is array]
         seed: [is number]
         student: [is string]
@@ -3323,18 +3681,21 @@ labs:
     digest: [is string]
     format_version: [is number]
     lab: [is string]
-    marks: *id048
+    marks: *id056
+    needs_review: [is boolean]
     notes: [is array]
     passed: [is boolean]
     points: [is number]
     points_max: [is number]
+    points_undecided: [is number]
+    real_programs: [is boolean]
     remarks: [is array]
     seed: [is number]
     student: [is string]
     undecided: [is array]
     verdict: [is string]
-  grades.csv: [Color, Echo, folder, of, platform_id, points, student, undecided]
-  lab check: *id049
+  grades.csv: [Color, Echo, folder, of, platform_id, points, real_programs, remarks, student, undecided]
+  lab check: *id057
   lab hint:
     .: [is object]
     hint: [is string]
@@ -3352,7 +3713,7 @@ labs:
   lab replay:
     .: [is object]
     again: [is string]
-    events: &id050
+    events: &id058
       .: [is array]
       '[]':
         .: [is object]
@@ -3363,7 +3724,7 @@ labs:
         source: [is string]
         target: [is string]
         text: [is string]
-    excerpt: *id050
+    excerpt: *id058
     mistakes:
       .: [is array]
       '[]':
@@ -3449,6 +3810,8 @@ labs:
     .: [is object]
     extra_data:
       .: [is object]
+      needs_review: [is boolean]
+      real_programs: [is boolean]
       seed: [is number]
       verdict: [is string]
     output: [is string]
@@ -3498,11 +3861,12 @@ live:
     shoal_view_revision: [gauge]
     shoal_view_revisions_behind: [gauge]
   play:
-    .: [guest, is object]
+    .: [coverage, guest, is object]
     allowed: [is array]
     answers: [is array]
     assertions: [is array]
     broken: [is array]
+    checks: [is array]
     engine_reason: [is string]
     errors: [is array]
     failures: [is array]
@@ -3535,13 +3899,14 @@ live:
   status:
     .: [is object]
     name: [is string]
-    nodes: &id058
+    nodes: &id067
       .: [is array]
       '[]':
         .: [is object]
         containers: [is number]
         current: [is boolean]
         docker_host: [is string]
+        ineffective_changes: [is array]
         lan_address: [is string]
         lan_address6: [is string]
         name: [is string]
@@ -3562,7 +3927,7 @@ live:
         container: [is string]
         port: [is number]
         protocol: [is string]
-    services: &id059
+    services: &id068
       .: [is array]
       '[]':
         .: [is object]
@@ -3580,20 +3945,41 @@ live:
     address: [is string]
 returned:
   shoal:
+    Outcome:
+      facts:
+        .: [cause, is_certain, is_unknown]
+        as_finding:
+          ():
+            at: ['#3', required]
+            kind: ['#1', required]
+            sentence: ['#2', required]
+            subject: ['#4', = '']
+        during:
+          ():
+            action: ['#1', required]
+        of_error:
+          ():
+            error: ['#1', required]
+        of_finding:
+          ():
+            finding: ['#1', required]
     Swarm:
-      faults: &id051 [at, dropped_before, ended, ended_by, hits, id, idle, is_drawn, is_lower_bound, is_over, kind, matched, met_working_system, notes, step, swarm_hits,
-        unit, unreached, what]
+      faults: &id059
+        .: [at, dropped_before, ended, ended_by, hits, id, idle, is_drawn, is_lower_bound, is_over, kind, matched, met_working_system, notes, step, swarm_hits, undone,
+          unit, unreached, what]
+        point: [call, file, nth, tried, when]
       workload:
-        finish: &id052
+        finish: &id060
           .: [allows, as_json, began, confirmed, doubled, ended, lost, model, name, notes, sentence, verdict]
           anomalies:
             .: [is_forbidden, links, name, sentence, transactions]
             of:
               ():
                 anomaly: ['#1', required]
-                levels: ['#2', required]
+                level: [= '']
+                levels: ['#2', = ()]
           basis: [containers, down, every_s, has_final_reads, has_leftovers, is_excused, isolation, may_differ, not_recovered, settle_s, stopped, unsettled]
-          operations: [argument, began, client, container, ended, function, has_values, is_lost, is_unreadable, key, kind, outcome, phase, result, said, to_judge_operation,
+          operations: [argument, began, client, container, ended, function, has_values, is_lost, is_unreadable, judged, key, kind, outcome, phase, result, said, to_judge_operation,
             value, values]
           outages: [began, ended, is_slow, kind]
           risks: [after, before, during, step]
@@ -3602,10 +3988,20 @@ returned:
         verdict, versions, world]
       answers: [at, container, is_slow, ok, said, subject, until, watch]
       assertions: [is_broken, is_reached, kind, location, message, must_be_reached]
-      faults: *id051
+      checks:
+        .: [as_json, check, detail, state, subject, verdict, waived_by]
+        with_verdict:
+          ():
+            verdict: ['#1', required]
+      coverage: [absences, drawn_kinds, effective_kinds, hit_points, longest_partition_s, may_lack_points, never_drawn, seen_points, summary_lines, went_on]
+      faults: *id059
       guest:
         .: [calls, confirmation, date, fingerprint, first_forced, forced, has_repeated, id, inputs, mode, output, warning]
         describe_replay_mismatch:
+          ():
+            named: ['#2', = ()]
+            wanted: ['#1', required]
+        difference:
           ():
             named: ['#2', = ()]
             wanted: ['#1', required]
@@ -3618,7 +4014,7 @@ returned:
           step: ['#1', required]
       rivals: [began, containers, ended, value, watch]
       run_log: [at, what, who]
-      samples: [at, ended, ok, said, status, took_s, traffic]
+      samples: [at, cause, ended, is_unknown, ok, said, status, took_s, traffic]
       services:
         .: [name, node, state]
         outages: [began, ended, later, why]
@@ -3632,10 +4028,17 @@ returned:
           before: [error_rate, failed, p50_s, p95_s, p99_s, requests]
           during: [error_rate, failed, p50_s, p95_s, p99_s, requests]
         total: [error_rate, failed, p50_s, p95_s, p99_s, requests]
-      workloads: *id052
+      with_further_outcome:
+        ():
+          outcome: ['#1', required]
+      with_outcomes:
+        ():
+          outcomes: ['#1', required]
+      workloads: *id060
   shoal.judge:
     Finding:
       exchanges: [at, what, who]
+      harm: [is_lasting, remark, seen_at, since, steps, until, written_at]
       packets: [at, what, who]
       printed: [at, what, who]
     Isolation:
@@ -3648,6 +4051,8 @@ returned:
       shown:
         .: [at, name, operations, sentence]
         links: [key, kind, sentence]
+    Verdict:
+      discounted: [cause, finding, reason]
     judge:
       .: [doubled, figures, headlines, isolation, sentence, verdict]
       lost: [doubt, number, writes]
@@ -3669,6 +4074,14 @@ simulated:
       name: [is string]
       part: [is string]
       serial: [is string]
+  chaos answer:
+    .: [is object]
+    id: [is string]
+    nodes:
+      .: [is array]
+      '[]': [is string]
+    warnings: [is array]
+    what: [is string]
   chaos backends:
     .: [is object]
     id: [is string]
@@ -3701,6 +4114,14 @@ simulated:
       '[]': [is string]
     warnings: [is array]
     what: [is string]
+  chaos delay-call:
+    .: [is object]
+    id: [is string]
+    nodes:
+      .: [is array]
+      '[]': [is string]
+    warnings: [is array]
+    what: [is string]
   chaos duplicate:
     .: [is object]
     id: [is string]
@@ -3722,6 +4143,14 @@ simulated:
     healed:
       .: [is array]
       '[]': [is string]
+  chaos hold-reply:
+    .: [is object]
+    id: [is string]
+    nodes:
+      .: [is array]
+      '[]': [is string]
+    warnings: [is array]
+    what: [is string]
   chaos list:
     .: [is array]
     '[]':
@@ -3754,6 +4183,14 @@ simulated:
         '[]': [is string]
       what: [is string]
   chaos lose-reply:
+    .: [is object]
+    id: [is string]
+    nodes:
+      .: [is array]
+      '[]': [is string]
+    warnings: [is array]
+    what: [is string]
+  chaos lose-request:
     .: [is object]
     id: [is string]
     nodes:
@@ -3867,13 +4304,22 @@ simulated:
       title: [is string]
       url: [is string]
   incident run:
-    .: [guest, is object]
+    .: [coverage, guest, is object]
     allowed: [is array]
     answers: [is array]
     as_expected: [is boolean]
     as_told: [is boolean]
     assertions: [is array]
     broken: [is array]
+    checks: &id062
+      .: [is array]
+      '[]':
+        .: [is object]
+        check: [is string]
+        detail: [is string]
+        state: [is string]
+        subject: [is string]
+        waived_by: [is string]
     engine_reason: [is string]
     errors: [is array]
     failures:
@@ -3888,15 +4334,21 @@ simulated:
             at: [is number]
             what: [is string]
             who: [is string]
+        harm:
+          .: [is object]
+          seen_at: [is number]
+          since: [is number]
+          steps: [is array]
+          until: [is number]
         kind: [is string]
         name: [is string]
         packets: [is array]
         printed: [is array]
         text: [is string]
-    faults: &id054
+    faults: &id063
       .: [is array]
       '[]':
-        .: [is object, met_working_system]
+        .: [is object, met_working_system, point]
         at: [is number]
         dropped_before: [is number]
         ended: [is number]
@@ -3912,6 +4364,7 @@ simulated:
         notes: [is array]
         step: [is number]
         swarm_hits: [is number]
+        undone: [is string]
         unit: [is string]
         unreached: [is string]
         what: [is string]
@@ -3926,7 +4379,7 @@ simulated:
     notes: [is array]
     passed: [is boolean]
     printed: [is array]
-    recoveries: &id055
+    recoveries: &id064
       .: [is array]
       '[]':
         .: [is object]
@@ -3943,7 +4396,7 @@ simulated:
     samples: [is array]
     seed: [is number]
     services: [is array]
-    steps: &id056
+    steps: &id065
       .: [is array]
       '[]':
         .: [is object]
@@ -4063,6 +4516,20 @@ simulated:
     .: [is object]
     moment: [is string]
     now_s: [is number]
+  scenario check:
+    .: [is array]
+    '[]':
+      .: [is object]
+      error: [is string]
+      file: [is string]
+      settings:
+        .: [is array]
+        '[]':
+          .: [is object]
+          effect: [is string]
+          is_overruled: [is boolean]
+          name: [is string]
+          value: [is string]
   scenario list-invariants:
     .: [is array]
     '[]':
@@ -4083,11 +4550,12 @@ simulated:
         '[]': [is string]
       sentence: [is string]
   sim:
-    .: [guest, is object]
+    .: [coverage, guest, is object]
     allowed: [is array]
-    answers: *id053
+    answers: *id061
     assertions: [is array]
     broken: [is array]
+    checks: *id062
     engine_reason: [is string]
     errors: [is array]
     failures:
@@ -4102,6 +4570,12 @@ simulated:
             at: [is number]
             what: [is string]
             who: [is string]
+        harm:
+          .: [is object]
+          seen_at: [is number]
+          since: [is number]
+          steps: [is array]
+          until: [is number]
         kind: [is string]
         name: [is string]
         packets:
@@ -4119,7 +4593,7 @@ simulated:
             what: [is string]
             who: [is string]
         text: [is string]
-    faults: *id054
+    faults: *id063
     headline: [is string]
     lasted_s: [is number]
     messages: [is array]
@@ -4134,7 +4608,7 @@ simulated:
     notes: [is array]
     passed: [is boolean]
     printed: [is array]
-    recoveries: *id055
+    recoveries: *id064
     replay_differs: [is string]
     rivals: [is array]
     samples:
@@ -4142,6 +4616,8 @@ simulated:
       '[]':
         .: [is object]
         at: [is number]
+        cause: [is string]
+        is_unknown: [is boolean]
         ok: [is boolean]
         said: [is string]
         status: [is number]
@@ -4149,7 +4625,7 @@ simulated:
         traffic: [is number]
     seed: [is number]
     services: [is array]
-    steps: *id056
+    steps: *id065
     story:
       .: [is array]
       '[]':
@@ -4169,7 +4645,7 @@ simulated:
           .: [is array]
           '[]':
             .: [is object]
-            after: &id057
+            after: &id066
               .: [is object]
               error_rate: [is number]
               failed: [is number]
@@ -4178,12 +4654,12 @@ simulated:
               p99_s: [is number]
               requests: [is number]
             at: [is number]
-            before: *id057
-            during: *id057
+            before: *id066
+            during: *id066
             step: [is number]
             what: [is string]
         name: [is string]
-        total: *id057
+        total: *id066
         traffic: [is number]
     troubles: [is array]
     undecided: [is array]
@@ -4209,9 +4685,9 @@ simulated:
   status:
     .: [is object]
     name: [is string]
-    nodes: *id058
+    nodes: *id067
     open: [is array]
-    services: *id059
+    services: *id068
   tables:
     .: [is array]
     '[]':
@@ -4272,9 +4748,64 @@ simulated:
       vlan: [is number]
   try:
     .: [is object]
+    calls:
+      .: [is array]
+      '[]':
+        .: [is object]
+        callee: [is string]
+        caller: [is string]
+        is_optional: [is boolean, is null]
+        is_write: [is boolean]
+        kind: [is string]
+        protocol: [is string]
+        retries: [is integer, is null]
+        retry_pause_s: [is null, is number]
+        timeout_s: [is null, is number]
+        waited_s: [is null, is number]
     command:
       .: [is array]
       '[]': [is string]
+    findings:
+      .: [is array]
+      '[]':
+        .: [is object]
+        again: [is string]
+        call: [is string]
+        callee: [is string]
+        calls: &id069
+          .: [is array]
+          '[]':
+            .: [is object]
+            began: [is number]
+            callee: [is string]
+            caller: [is string]
+            ended: [is null, is number]
+            fault: [is string]
+            kind: [is string]
+            outcome: [is string]
+            status: [is string]
+        control_calls: *id069
+        evidence:
+          .: [is array]
+          '[]': [is string]
+        experiment: [is string]
+        fails_run: [is boolean]
+        found_s: [is number]
+        id: [is string]
+        is_accepted: [is boolean]
+        kind: [is string]
+        log_lines:
+          .: [is array]
+          '[]':
+            .: [is object]
+            at: [is number]
+            what: [is string]
+            who: [is string]
+        remedy: [is string]
+        scenario: [is string]
+        service: [is string]
+        severity: [choice error, choice warning]
+        summary: [is string]
     graph:
       .: [is object]
       links:
@@ -4289,6 +4820,9 @@ simulated:
           ports:
             .: [is array]
             '[]': [is integer]
+          protocols:
+            .: [is array]
+            '[]': [is string]
           udp_ports:
             .: [is array]
             '[]': [is integer]
@@ -4304,6 +4838,15 @@ simulated:
     left_out:
       .: [is array]
       '[]': [is string]
+    logs: [is string]
+    not_tested:
+      .: [is array]
+      '[]':
+        .: [is object]
+        because: [is string]
+        experiment: [is string]
+        kind: [is string]
+        what: [is string]
     notes:
       .: [is array]
       '[]': [is string]
@@ -4323,6 +4866,9 @@ simulated:
           .: [is array]
           '[]': [is string]
         fault: [is string]
+        findings:
+          .: [is array]
+          '[]': [is string]
         is_bad: [is boolean]
         new_lines:
           .: [is array]
