@@ -7,6 +7,7 @@ import re
 import time
 
 from tests.e2e.conftest import Docker
+from tests.support.waiting import wait_until
 
 
 def test_network_ls_is_dockers(docker: Docker) -> None:
@@ -109,8 +110,11 @@ def test_logs_top_stop_and_ps(docker: Docker) -> None:
     assert docker("node-2", "rm", "-f", "chatty").code == 0
 
 
-def test_nginx_stops_at_once_and_sleep_takes_its_time(docker: Docker) -> None:
+def test_nginx_stops_without_being_killed(docker: Docker) -> None:
     docker("node-2", "run", "-d", "--name", "polite", "nginx")
+    # PID 1 ignores a signal until it has installed its handler.
+    request = "run", "--rm", "--network", "container:polite", "alpine", "wget", "-qO-", "127.0.0.1"
+    wait_until(lambda: docker("node-2", *request).code == 0, why="nginx does not answer")
     docker("node-2", "stop", "polite")
     assert docker("node-2", "inspect", "-f", "{{.State.ExitCode}}", "polite").out == "0\n"
     docker("node-2", "rm", "polite")
