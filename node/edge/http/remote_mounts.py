@@ -6,7 +6,6 @@ Docker would make an empty folder. But `-v "$PWD:/srv"` means the user's own fil
 from __future__ import annotations
 
 import json
-import os
 from dataclasses import dataclass
 
 from ...api.http import Answer, Request, json_response
@@ -14,6 +13,7 @@ from ...config import NodeConfig
 from ...containers.host_paths import describe_missing_mount, mount_source_on_emulated_host
 from ...containers.mounts import parse_binds_and_mounts
 from ...errors import NodeError
+from ..keeper.source_paths import kind_of
 from .engine_server import Application
 
 
@@ -42,5 +42,12 @@ class MissingMountGuard:
             for mount in mounts
             if mount.type == "bind"
             and not mount_source_on_emulated_host(mount, self.config)
-            and not os.path.exists(mount.source)
+            and _is_missing(mount.source)
         ]
+
+
+def _is_missing(path: str) -> bool:
+    try:
+        return kind_of(path) == "missing"
+    except (OSError, ValueError):
+        return False  # the Engine API refuses such a path, with the reason

@@ -10,7 +10,7 @@ from typing import TypedDict
 
 from shoal.linux import syscalls
 
-from . import archives, files
+from . import archives, files, source_paths
 from .messages import ReplySender
 from .programs import ContainerProcessManager
 
@@ -36,6 +36,10 @@ class MountRequestHandlers:
         self._programs = programs
         self._users: dict[str, set[str]] = {}
         """The running containers of each mounted tmpfs volume, by its path."""
+
+    def inspect_source(self, reply: ReplySender[source_paths.SourceFacts], path: str) -> None:
+        """Reply with what a container would find at the source of a bind mount."""
+        reply.send(source_paths.inspect_source(path))
 
     def prepare_sources(
         self, reply: ReplySender[None], directory: str, sources: list[MountSource], is_limited: bool

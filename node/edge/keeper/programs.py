@@ -21,11 +21,10 @@ from typing import Any
 
 from shoal.linux import syscalls
 
-from . import control_groups, messages
+from . import control_groups, crun_state, messages
 from .files import PLACE
 from .messages import ReplySender, T
 
-STATE = f"{PLACE}/state"
 UNKNOWN_EXITS_MAX = 100
 """Exit codes kept for processes that exited before their PID was known; usually there are none."""
 ERROR_BYTES_MAX = 4096
@@ -54,7 +53,7 @@ class ContainerProcessManager:
         self._notify = notify
         self._crun = copy_to_sealed_memfd("crun")
         manager = "cgroupfs" if control_groups.available_controllers() else "disabled"
-        self._flags = (f"--cgroup-manager={manager}", "--root", STATE)
+        self._cgroup_flag = f"--cgroup-manager={manager}"
         self._starting: dict[int, PendingProgramStart] = {}
         self._running: dict[int, str] = {}
         self._working: dict[int, tuple[int, ReplySender[Any]]] = {}
@@ -90,7 +89,7 @@ class ContainerProcessManager:
         with open(f"{PLACE}/{name}.log", "w") as log:
             standard = streams or [subprocess.DEVNULL] * 3
             crun = subprocess.Popen(
-                ["crun", *self._flags, "--log", log.name, verb, *options, *rest],
+                [*self._crun_command(name), "--log", log.name, verb, *options, *rest],
                 executable=self._crun,
                 stdin=standard[0],
                 stdout=standard[1],
@@ -100,6 +99,9 @@ class ContainerProcessManager:
             )
         crun.returncode = 0  # reap_exited_children waits for it, so Popen must not
         self._starting[crun.pid] = PendingProgramStart(name, reply, listener)
+
+    def _crun_command(self, name: str) -> list[str]:
+        return ["crun", self._cgroup_flag, "--root", crun_state.root_for(name)]
 
     def run_in_child(self, work: Callable[[], T], reply: ReplySender[T]) -> None:
         """Run ``work`` in a child process, and reply with its result or its exception."""
@@ -169,6 +171,7 @@ class ContainerProcessManager:
                 terminal = _receive_pty_master(start.listener)
             start.listener.close()
             os.unlink(f"{base}.tty")
+            crun_state.remove_copy(start.name)
         with open(f"{base}.log", errors="replace") as log:
             error_text = log.read(ERROR_BYTES_MAX)
         os.unlink(f"{base}.log")
@@ -210,7 +213,7 @@ class ContainerProcessManager:
         """
 
         def work() -> None:
-            command = ["crun", *self._flags, "update", "--resources", "-", name]
+            command = [*self._crun_command(name), "update", "--resources", "-", name]
             done = subprocess.run(
                 command,
                 executable=self._crun,
@@ -248,7 +251,7 @@ class ContainerProcessManager:
 
     def remove_container_state(self, name: str) -> None:
         """Delete crun's state and the cgroup of a container that has exited."""
-        shutil.rmtree(f"{STATE}/{name}", ignore_errors=True)
+        shutil.rmtree(f"{crun_state.STATE}/{name}", ignore_errors=True)
         self._left_groups.add(name)
         self._remove_cgroups()
 

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import time
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any
 
 from shoal.linux import syscalls
 
 from . import archives, clocks, control_groups, files
 from .archives import Change, ContainerRootfsSpec
+from .crun_state import copy_state_for_terminal
 from .files import PLACE
 from .interfaces import open_packet_sockets
 from .messages import ReplySender
@@ -190,6 +193,9 @@ class ProgramRequestHandlers:
         """
         described, *streams = reply.received_fds
         command = ["exec", "--process", f"/proc/self/fd/{described}", container]
+        if terminal:
+            user = json.loads(Path(f"/proc/self/fd/{described}").read_bytes())["user"]
+            copy_state_for_terminal(container, name, user["uid"])
         self._programs.start(name, command, streams, reply, described, terminal=terminal)
 
     def kill(self, reply: ReplySender[None], pid: int, signal: int) -> None:

@@ -17,9 +17,9 @@ from msgspec.structs import replace
 from ...errors import InvalidParameter
 from ...model.mount import MountPoint
 from ..keeper.files import NO_LINKS, PLACE, SHARED
-
-SOCKETS = ("docker.sock", "podman.sock", "containerd.sock", "supervisor.sock", "systemd/private")
-"""Access to one of these sockets gives control over containers, clusters or services of this machine."""
+from ..keeper.mounts import MountRequestHandlers
+from ..keeper.source_paths import SOCKETS, SourceFacts, inspect_source
+from ..keeper_client.connection import KeeperClient, KeeperError, KeeperTimedOut
 
 
 def redirect_dev_shm(mounts: Iterable[MountPoint]) -> Iterator[MountPoint]:
@@ -45,46 +45,78 @@ class BindMountChecker:
         self._directory = directory.resolve()
         self._home = home.resolve()
 
-    async def check_source_paths(self, mounts: Sequence[MountPoint]) -> None:
-        """Raise InvalidParameter for a source path that does not exist, or that no container may mount."""
-        if mounts:
-            await asyncio.to_thread(self.check_source_paths_blocking, mounts)
+    async def check_source_paths(self, mounts: Sequence[MountPoint], keeper: KeeperClient) -> None:
+        """Raise InvalidParameter for a source path that does not exist, or that no container may mount.
+
+        The keeper looks at the paths, because it has the rights that the container will have.
+        """
+        for mount in self.mounts_of_machine(mounts):
+            path = Path(mount.source)
+            redirected, *below = await asyncio.to_thread(list, redirect_dev_shm([mount]))
+            try:
+                found = await keeper.run_request(MountRequestHandlers.inspect_source, redirected.source)
+            except KeeperTimedOut:
+                raise
+            except KeeperError as error:
+                raise _mount_error(path, str(error)) from None
+            if not mount.follows_links and await asyncio.to_thread(os.path.realpath, path) != mount.source:
+                raise _mount_error(path, NO_LINKS)  # the redirection has resolved it
+            self._check_source(redirected, found)
+            real = Path(found["real"])
+            # redirect_dev_shm has only the user's rights, so it misses a symlink in a closed folder.
+            shows_place = real == Path(PLACE).parent and mount.recursive and not below
+            if shows_place or (real.is_relative_to(PLACE) and not real.is_relative_to(SHARED)):
+                raise _mount_error(path, f"it is a symlink to {real}; name that path itself")
+            if found["kind"] == "closed":
+                raise _mount_error(path, "containers may not enter it")
 
     def check_source_paths_blocking(self, mounts: Sequence[MountPoint]) -> None:
-        """Raise InvalidParameter if a mount's source is missing or forbidden. This blocks on file I/O."""
-        for mount in mounts:
-            path = Path(mount.source)
-            if mount.type == "tmpfs" or mount.host_path or (mount.type == "volume" and self._is_volume(path)):
-                continue
-            if not mount.follows_links and os.path.realpath(path) != mount.source:  # the keeper enforces it
-                raise _mount_error(path, NO_LINKS)
+        """Raise InvalidParameter if a mount's source is missing or forbidden, as far as the user can see.
+
+        This is the early check, before a cluster exists. A folder that a container has closed passes it.
+        """
+        for mount in self.mounts_of_machine(mounts):
             try:
-                refusal = self._unsafe_mount_error(path, path.resolve(), read_only=mount.read_only)
-                is_missing = not mount.create_source and not path.exists()
-            except (OSError, RuntimeError) as error:  # RuntimeError: a symlink loop
-                raise _mount_error(path, str(error)) from None
-            if refusal is not None:
-                raise refusal
-            if is_missing:
-                raise InvalidParameter(
-                    f'invalid mount config for type "{mount.type}": bind source path does not exist: {path}'
-                )
+                found = inspect_source(mount.source)
+            except OSError as error:
+                raise _mount_error(Path(mount.source), str(error)) from None
+            self._check_source(mount, found)
+
+    def mounts_of_machine(self, mounts: Sequence[MountPoint]) -> list[MountPoint]:
+        """Return the mounts of this machine's paths: bind mounts, and volumes with the option "bind"."""
+        return [
+            mount
+            for mount in mounts
+            if mount.type != "tmpfs" and not mount.host_path
+            if not (mount.type == "volume" and self._is_volume(Path(mount.source)))
+        ]
+
+    def _check_source(self, mount: MountPoint, found: SourceFacts) -> None:
+        path = Path(mount.source)
+        if not mount.follows_links and found["real"] != mount.source:  # checked again as it is mounted
+            raise _mount_error(path, NO_LINKS)
+        if refusal := self._unsafe_mount_error(path, found, read_only=mount.read_only):
+            raise refusal
+        if found["kind"] == "missing" and not mount.create_source:
+            raise InvalidParameter(
+                f'invalid mount config for type "{mount.type}": bind source path does not exist: {path}'
+            )
 
     def _is_volume(self, path: Path) -> bool:
         """Whether ``path`` is the data directory of a volume of any node in this cluster."""
-        if path.parent.parent.resolve() == self._directory / "volumes":
+        if Path(os.path.realpath(path.parent.parent)) == self._directory / "volumes":
             return not path.is_symlink()
         is_direct = os.path.realpath(path) == str(path)
         return (
             is_direct and path.match("*/volumes/*/_data") and path.parents[3:4] == (self._directory.parent,)
         )
 
-    def _unsafe_mount_error(self, path: Path, real: Path, *, read_only: bool) -> InvalidParameter | None:
-        """Return the error to raise if it is unsafe to bind-mount a path, or None if it is safe.
-
-        ``real`` is the same path with symlinks resolved.
-        """
-        if real.is_socket() or real.name in SOCKETS:
+    def _unsafe_mount_error(
+        self, path: Path, found: SourceFacts, *, read_only: bool
+    ) -> InvalidParameter | None:
+        """Return the error to raise if it is unsafe to bind-mount a path, or None if it is safe."""
+        real = Path(found["real"])
+        if found["kind"] == "socket" or real.name in SOCKETS:
             return _mount_error(
                 path,
                 "it is a socket, with which a program could control this machine; "
@@ -104,12 +136,8 @@ class BindMountChecker:
             return _mount_error(
                 path, "it has files of Shoal itself; name another folder, or use a volume (-v NAME:/path)"
             )
-        for folder in (real, *real.parents):
-            for name in SOCKETS:
-                if (folder / name).is_socket():
-                    return _mount_error(
-                        path, f"{folder / name} controls programs of this machine; name a folder elsewhere"
-                    )
+        if socket := found["control_socket"]:
+            return _mount_error(path, f"{socket} controls programs of this machine; name a folder elsewhere")
         return None
 
 

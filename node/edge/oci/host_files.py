@@ -22,6 +22,8 @@ from ...model.mount import DEVICES, DOCKER_ROOT, RUN, SHARED_MEMORY, SOCKET, VOL
 from ...observe.system import OPERATING_SYSTEM
 from ...tasks import start_task
 from ..http.engine_server import Application, HttpServer
+from ..keeper.mounts import MountRequestHandlers
+from ..keeper_client.connection import KeeperClient
 from ..keeper_client.files import write
 from ..sockets import unix_socket
 
@@ -86,21 +88,25 @@ def _make_folders(top: Path, path: PurePosixPath) -> None:
         folder.chmod(0o755)
 
 
-def _make_mount_points(mounts: Sequence[MountPoint], folder: Path) -> None:
+async def _make_mount_points(mounts: Sequence[MountPoint], folder: Path, keeper: KeeperClient) -> None:
     """Create the mount points that a container needs inside its mounts of the emulated host's files.
 
     Those files are stored in ``folder`` and mounted read-only, so crun cannot create mount points in them.
     """
     for outer in (mount for mount in mounts if Path(mount.source).is_relative_to(folder)):
         for inner in mounts:
-            if inner.destination.startswith(f"{outer.destination}/") and os.path.isdir(outer.source):
+            if inner.destination.startswith(f"{outer.destination}/"):
                 path = PurePosixPath(inner.destination).relative_to(outer.destination)
-                source = Path(inner.source, inner.subpath)
-                if source.is_dir() or not source.exists():
-                    _make_folders(Path(outer.source), path)
-                else:
-                    _make_folders(Path(outer.source), path.parent)
-                    Path(outer.source, path).touch()
+                source = str(Path(inner.source or "/", inner.subpath))  # a tmpfs needs a folder
+                found = await keeper.run_request(MountRequestHandlers.inspect_source, source)
+                _make_mount_point(Path(outer.source), path, is_file=found["kind"] in ("file", "socket"))
+
+
+def _make_mount_point(top: Path, path: PurePosixPath, *, is_file: bool) -> None:
+    if top.is_dir():
+        _make_folders(top, path.parent if is_file else path)
+        if is_file:
+            (top / path).touch()
 
 
 @dataclass(slots=True)
@@ -113,7 +119,9 @@ class EmulatedHostFileProvider:
     _servers: dict[Path, HttpServer] = field(default_factory=dict)
     _closing: set[asyncio.Task[None]] = field(default_factory=set)
 
-    async def create_for_container(self, container: ContainerRecord, directory: Path) -> None:
+    async def create_for_container(
+        self, container: ContainerRecord, directory: Path, keeper: KeeperClient
+    ) -> None:
         """Create the emulated host's files that a starting container bind-mounts, such as docker.sock.
 
         Raises Failed if they cannot be created.
@@ -124,7 +132,8 @@ class EmulatedHostFileProvider:
                 self._write_host_root_directory(directory, paths)
             if paths & {RUN, SOCKET}:
                 await self._serve_docker_socket(container, directory)
-            _make_mount_points([*resolve_host_paths(container.mounts, directory)], directory / "host")
+            mounts = [*resolve_host_paths(container.mounts, directory)]
+            await _make_mount_points(mounts, directory / "host", keeper)
         except OSError as error:
             raise Failed(f"cannot make the files of the host: {error}") from None
 

@@ -147,13 +147,13 @@ class CrunRuntime:
 
     async def unavailable_error(self, image: Image, mounts: Sequence[MountPoint]) -> NodeError | None:
         try:
-            await self.get_or_start_keeper()
+            keeper = await self.get_or_start_keeper()
             await self.trees.for_container(image)
         except TimedOut:
             raise  # the machine can run it, so a stub program must not take its place
         except NodeError as error:
             return error
-        await self._bind_sources.check_source_paths(mounts)
+        await self._bind_sources.check_source_paths(mounts, keeper)
         return None
 
     @property
@@ -255,9 +255,9 @@ class CrunRuntime:
         user_files = await keeper.run_request(
             FileRequestHandlers.mount_root, directory=str(directory), layers=layers
         )
-        await self._bind_sources.check_source_paths(container.mounts)  # again: symlinks may have changed
+        await self._bind_sources.check_source_paths(container.mounts, keeper)  # again: symlinks can change
         if self.host_files is not None:
-            await self.host_files.create_for_container(container, directory)
+            await self.host_files.create_for_container(container, directory, keeper)
         await self._watched.mount_known_data_volumes(keeper, container)
         await keeper.run_request(
             MountRequestHandlers.prepare_sources,
