@@ -10,10 +10,10 @@ import msgspec
 from msgspec.structs import replace
 
 from ..errors import InvalidParameter
+from ..model.go_json import json_object_to_struct
 from ..model.image import Healthcheck
 from ..model.service_spec import NetworkAttachment, ServiceSpec, TaskContainerSpec, to_docker_field_name
 from .http import Request
-from .read_struct import json_object_to_struct
 
 _VERSION = re.compile(r"[0-9]{1,19}")
 

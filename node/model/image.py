@@ -11,6 +11,7 @@ ImageRecord       what a host stores: tags and digests, and
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import hashlib
 import re
@@ -22,6 +23,7 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from ..errors import InvalidParameter
+from . import go_json
 from .reference import DIGEST
 
 DOCUMENT_BYTES_MAX = 256 * 1024
@@ -194,7 +196,13 @@ class ImageRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     @property
     def parsed_oci_config(self) -> Description:
         """The image's OCI configuration, parsed from its JSON document."""
-        return parse_image_document(self.document)
+        try:
+            return parse_image_document(self.document)
+        except InvalidParameter:
+            # Shoal 0.6 ignored a key in another letter case, so it stored images in which that is invalid.
+            with contextlib.suppress(msgspec.MsgspecError, UnicodeError, RecursionError):
+                return msgspec.convert(without_nulls(msgspec.json.decode(self.document)), Description)
+            raise
 
     @property
     def container_defaults(self) -> ImageConfig:
@@ -243,7 +251,7 @@ def parse_image_document(document: bytes) -> Description:
     if len(document) > DOCUMENT_BYTES_MAX:
         raise InvalidParameter(f"the configuration of the image has more than {DOCUMENT_BYTES_MAX} bytes")
     try:
-        return msgspec.convert(without_nulls(msgspec.json.decode(document)), Description)
+        return go_json.convert(without_nulls(msgspec.json.decode(document)), Description)
     except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
         raise InvalidParameter(f"the configuration of the image cannot be read: {error}") from None
 

@@ -6,6 +6,7 @@ from typing import Any
 
 import msgspec
 
+from ...model.go_json import json_object_to_struct
 from ...model.service import ConfigRecord, SecretRecord
 from ...services.shared_files import SecretOrConfigBackend, SharedFile
 from .. import filters as by
@@ -14,7 +15,6 @@ from ..backend import EngineApiBackend
 from ..docker_json import services as service_json
 from ..http import Answer, Request, Response, json_response
 from ..parse_service import normalize_driver, parse_version_parameter
-from ..read_struct import json_object_to_struct
 from ..router import route
 
 BODY_BYTES_MAX = 2 * 1024 * 1024

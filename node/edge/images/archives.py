@@ -1,25 +1,31 @@
 """`docker save` and `docker load`: images in one tar archive.
 
-It is an OCI image layout, with Docker's manifest.json beside it (moby: image/tarexport).
+It is an OCI image layout, with Docker's manifest.json beside it (moby: image/tarexport). Either of the two
+is enough to load it.
 """
 
 from __future__ import annotations
 
 import tarfile
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 import msgspec
 
 from ...errors import InvalidParameter
+from ...model import go_json
 from ...model.image import ImageRecord, digest_of, parse_image_document, short_digest
 from ...model.reference import parse_image_reference
 from .compression import read_chunks
-from .manifests import INDEX_TYPE, Descriptor, Manifest, image_manifest_and_blobs
+from .indexes import manifest_for_platform, runnable_platforms
+from .manifests import CONFIG_TYPES, INDEX_TYPE, Descriptor, Manifest, image_manifest_and_blobs
 from .store import LayerStore
 from .workspace import ImageOperationWorkspace, resolve_file_within_folder
 
 LIST_BYTES_MAX = 4 << 20
+FULL_NAME, REFERENCE = "io.containerd.image.name", "org.opencontainers.image.ref.name"
+"""The annotations that name an image in index.json."""
 
 
 class _ManifestEntry(msgspec.Struct, rename="pascal"):
@@ -30,16 +36,20 @@ class _ManifestEntry(msgspec.Struct, rename="pascal"):
     layers: list[str] | None = None
 
 
-async def load(work: ImageOperationWorkspace, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:
-    """Import a `docker save` archive into the layer store, and return its images.
+async def load(
+    work: ImageOperationWorkspace, archive: AsyncIterator[bytes], native: str
+) -> Sequence[ImageRecord]:
+    """Import a `docker save` or OCI archive into the layer store, and return its images.
 
-    Raises NodeError, OSError.
+    Of an image for several platforms, it takes the one for ``native``. Raises NodeError, OSError.
     """
     folder, images = await work.unpack_stream(archive, "the archive"), []
-    try:
-        entries = msgspec.json.decode(_read_file(folder, "manifest.json"), type=list[_ManifestEntry])
-    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
-        raise InvalidParameter(f"manifest.json of the archive cannot be read: {error}") from None
+    if resolve_file_within_folder(folder, "manifest.json") or not resolve_file_within_folder(
+        folder, "index.json"
+    ):
+        entries = _decode(_read_file(folder, "manifest.json"), "manifest.json", list[_ManifestEntry])
+    else:
+        entries = await _OciLayout(folder).list_images(native)
     for entry in entries:
         document = _read_file(folder, entry.config)
         ids, paths = parse_image_document(document).rootfs.diff_ids, entry.layers or ()
@@ -58,6 +68,66 @@ async def load(work: ImageOperationWorkspace, archive: AsyncIterator[bytes]) -> 
         tags = tuple(str(name) for name in names if not name.digest)  # only a registry proves a digest
         images.append(ImageRecord(id=digest_of(document), document=document, layers=tuple(layers), tags=tags))
     return images
+
+
+@dataclass(frozen=True, slots=True)
+class _OciLayout:
+    """Reads an unpacked OCI image layout (image-spec, image-layout.md). It implements ManifestSource."""
+
+    folder: Path
+
+    async def list_images(self, native: str) -> list[_ManifestEntry]:
+        """Return the images of index.json, as manifest.json would list them."""
+        index = _decode(_read_file(self.folder, "index.json"), "index.json", Manifest)
+        # Entries with a platform are variants of one image, if they have the same name or none.
+        variants: dict[tuple[str, str], list[Descriptor]] = {}
+        for entry in index.manifests:
+            variants.setdefault((_image_name(entry), "" if entry.platform else entry.digest), []).append(
+                entry
+            )
+        images = []
+        for (name, _), entries in variants.items():
+            manifest = Manifest(2, manifests=tuple(entries))
+            if len(entries) == 1:
+                _, manifest = await self.fetch_manifest(entries[0].digest)
+            if manifest.manifests:
+                manifest = await manifest_for_platform(self, manifest, runnable_platforms(native))
+            if manifest.config and manifest.config.media_type in ("", *CONFIG_TYPES):  # else a signature
+                await self.fetch_image_config(manifest)  # verifies its digest
+                layers = [_blob_path(layer.digest) for layer in manifest.layers or ()]
+                images.append(
+                    _ManifestEntry(_blob_path(manifest.config.digest), [name] if name else [], layers)
+                )
+        if not images:
+            raise InvalidParameter("index.json of the archive names no image")
+        return images
+
+    async def fetch_manifest(self, version: str) -> tuple[Descriptor, Manifest]:
+        data = self._read_blob(version)
+        return Descriptor(version, len(data)), _decode(data, _blob_path(version), Manifest)
+
+    async def fetch_image_config(self, manifest: Manifest) -> bytes:
+        assert manifest.config is not None, "callers ask only for that of an image"
+        return self._read_blob(manifest.config.digest)
+
+    def _read_blob(self, digest: str) -> bytes:
+        if digest_of(data := _read_file(self.folder, _blob_path(digest))) != digest:
+            raise InvalidParameter(f"{_blob_path(digest)} of the archive is damaged: save the image again")
+        return data
+
+
+def _image_name(entry: Descriptor) -> str:
+    """Return the name of an entry of index.json; "" if it has none, or only a tag such as "latest"."""
+    annotations = entry.annotations or {}
+    reference = annotations.get(REFERENCE, "")
+    return annotations.get(FULL_NAME) or (reference if ":" in reference or "/" in reference else "")
+
+
+def _decode(data: bytes, name: str, kind: type[go_json.T]) -> go_json.T:
+    try:
+        return go_json.decode(data, kind)
+    except msgspec.DecodeError as error:
+        raise InvalidParameter(f"{name} of the archive cannot be read: {error}") from None
 
 
 def _require_file_in_archive(folder: Path, name: str) -> Path:
@@ -115,6 +185,6 @@ def _blob_path(digest: str) -> str:
 def _tag_annotations(tag: str) -> dict[str, str] | None:
     name = parse_image_reference(tag)
     return {
-        "io.containerd.image.name": f"{name.registry}/{name.path}:{name.tag}",
-        "org.opencontainers.image.ref.name": name.tag,
+        FULL_NAME: f"{name.registry}/{name.path}:{name.tag}",
+        REFERENCE: name.tag,
     }

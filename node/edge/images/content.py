@@ -249,7 +249,7 @@ class DiskImageOperationRunner:
             return await push(registry, self._work.store, image, report_progress)
 
     async def load_image_archive(self, archive: AsyncIterator[bytes]) -> Sequence[ImageRecord]:
-        return await archives.load(self._work, archive)
+        return await archives.load(self._work, archive, self._native)
 
     def export_archive(self, images: Sequence[ImageRecord]) -> AsyncIterator[bytes]:
         for image in images:

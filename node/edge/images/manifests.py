@@ -12,6 +12,7 @@ from msgspec import Meta
 
 from ...errors import Failed
 from ...images.transfers import MANIFEST_TYPE
+from ...model import go_json
 from ...model.image import LAYERS_MAX, Digest, ImageRecord, Platform
 from .compression import BYTES_MAX
 from .store import LayerStore
@@ -51,8 +52,8 @@ class Manifest(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
 def read_manifest(data: bytes, registry: str) -> Manifest:
     """Parse a manifest or index of schema version 2. Raises Failed."""
     try:
-        manifest = msgspec.json.decode(data, type=Manifest)
-    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+        manifest = go_json.decode(data, Manifest)
+    except msgspec.DecodeError as error:
         raise Failed(f"{registry} sends a manifest that cannot be read: {error}") from None
     if manifest.schema_version != 2:
         raise Failed(f"{registry} sends a manifest of schema {manifest.schema_version}, which is not offered")

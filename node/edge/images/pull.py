@@ -9,25 +9,22 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
 from ...errors import Failed, InvalidParameter, NotFound
 from ...images.content import ReportProgress
-from ...model.image import ImageRecord, Layer, Platform, digest_of, parse_image_document, short_digest
+from ...model.image import ImageRecord, Layer, digest_of, parse_image_document, short_digest
 from ...model.visible import escape_control_characters
 from . import retries, web
-from .manifests import CONFIG_TYPES, Descriptor, Manifest, file_digest
+from .indexes import manifest_for_platform, runnable_platforms
+from .manifests import Descriptor, file_digest
 from .registry import RegistryClient
 from .workspace import ImageOperationWorkspace
 
 LAYERS_AT_ONCE = 3
-MANIFESTS_MAX = 16
-"""How many entries of an index, and of indexes in it, one pull reads."""
 PROGRESS_S = 0.1
-_ALSO_RUNS = {"linux/amd64": "linux/386", "linux/arm64": "linux/arm/v8"}
 
 
 async def pull(
@@ -46,8 +43,8 @@ async def pull(
     registry.notify = lambda text: report_progress({"status": text})
     named, manifest = await registry.fetch_manifest(name.digest_or_tag)
     if manifest.manifests:
-        wanted = [platform] if platform else [native, _ALSO_RUNS.get(native, native)]
-        manifest, platform = await _manifest_for_platform(registry, manifest, wanted), ""
+        wanted = [platform] if platform else runnable_platforms(native)
+        manifest, platform = await manifest_for_platform(registry, manifest, wanted), ""
     document = await registry.fetch_image_config(manifest)
     description, blobs = parse_image_document(document), manifest.layers or ()
     image_platform = description.platform
@@ -75,60 +72,6 @@ async def pull(
         await asyncio.gather(*fetching.values(), return_exceptions=True)
     digests = (f"{name.repository_name}@{named.digest}",)
     return ImageRecord(id=digest_of(document), document=document, layers=tuple(layers), digests=digests)
-
-
-async def _manifest_for_platform(
-    registry: RegistryClient, index: Manifest, wanted: Sequence[str]
-) -> Manifest:
-    """Fetch the manifest that best fits the ``wanted`` platforms from a multi-platform image index.
-
-    ``wanted`` is in order of preference. Nested indexes and entries without a platform are searched too
-    (image-spec, image-index.md).
-    """
-    offered = [child.platform for child in index.manifests if child.platform]
-    entries = _index_entries_for_platforms(index, wanted)
-    for _ in range(MANIFESTS_MAX):
-        if not entries:
-            break
-        _, manifest = await registry.fetch_manifest((entry := entries.pop(0)).digest)
-        if manifest.manifests:
-            offered += [child.platform for child in manifest.manifests if child.platform]
-            entries[:0] = _index_entries_for_platforms(manifest, wanted)
-        elif entry.platform:
-            return manifest
-        elif manifest.config and manifest.config.media_type in (
-            "",
-            *CONFIG_TYPES,
-        ):  # else a signature or such
-            offered.append(
-                image_platform := parse_image_document(await registry.fetch_image_config(manifest)).platform
-            )
-            if any(map(image_platform.runs_on_platform, wanted)):
-                return manifest
-    others = ", ".join(
-        dict.fromkeys(str(platform) for platform in offered if platform.os not in ("", "unknown"))
-    )
-    unread = f"; only {MANIFESTS_MAX} entries were read" if entries else ""
-    raise NotFound(
-        f"no matching manifest for {wanted[0]} in the manifest list entries: "
-        f"there is {escape_control_characters(others[:500]) or 'no image'}{unread}"
-    )
-
-
-def _index_entries_for_platforms(index: Manifest, wanted: Sequence[str]) -> list[Descriptor]:
-    """List the manifests of a multi-platform image that may suit the ``wanted`` platforms, best first.
-
-    Manifests that declare no platform come last.
-    """
-    entries = []
-    for platform in wanted:
-        fitting = [
-            entry for entry in index.manifests if entry.platform and entry.platform.runs_on_platform(platform)
-        ]
-        entries += sorted(
-            fitting, key=lambda entry: (entry.platform or Platform()).variant_sort_key(platform)
-        )
-    return entries + [entry for entry in index.manifests if not entry.platform]
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,6 +22,7 @@ from shoal.machine import timeouts
 
 from ...errors import Failed, NodeError, NotFound, Unauthorized
 from ...images.content import Notify, RegistryCredentials, RegistryUnreachable, TemporaryRegistryFailure
+from ...model import go_json
 from ...model.image import digest_of, parse_image_document
 from ...model.reference import ImageReference
 from ...model.visible import escape_control_characters
@@ -162,13 +163,14 @@ class RegistryClient:
         if realm.scheme not in ("https", self._base.scheme):
             raise Failed(f"{self.name.registry} asks for a login without HTTPS, which is refused")
         fields = {"service": challenge.get("service", ""), "client_id": "shoal"}
-        if self.name.path:
-            fields["scope"] = f"repository:{self.name.path}:{self.actions}"
+        scopes = self._token_scopes(challenge.get("scope", ""))
         if refresh := self._credentials.identity_token:
             fields |= {"grant_type": "refresh_token", "refresh_token": refresh}
+            fields |= {"scope": " ".join(scopes)} if scopes else {}
             asking = self._session.post(realm, data=fields, proxy=proxy_for(realm), allow_redirects=False)
         else:
-            asking = self._session.get(realm, params=fields, headers=password, proxy=proxy_for(realm))
+            query = [*fields.items(), *(("scope", scope) for scope in scopes)]
+            asking = self._session.get(realm, params=query, headers=password, proxy=proxy_for(realm))
         async with retries.response_timeout(ANSWER_S, self.notify):
             response = await asking
         async with response:
@@ -176,6 +178,15 @@ class RegistryClient:
                 raise await self._response_error(response)
             answer = _decode_response(await self._read_body(response))
             return answer.token or answer.access_token
+
+    def _token_scopes(self, challenged: str) -> list[str]:
+        """Return the scopes to ask for: those of the registry's challenge, or else that of the repository."""
+        own = f"repository:{self.name.path}:{self.actions}"
+        # A push begins with requests that only read. Its token must also serve the uploads beside them.
+        scopes = [
+            own if scope == f"repository:{self.name.path}:pull" else scope for scope in challenged.split()
+        ]
+        return scopes or ([own] if self.name.path else [])
 
     async def _read_body(self, response: aiohttp.ClientResponse) -> bytes:
         data = bytearray()
@@ -321,6 +332,6 @@ def _parse_challenges(header: str) -> dict[str, dict[str, str]]:
 
 def _decode_response(data: bytes) -> _JsonResponse:
     try:
-        return msgspec.json.decode(data, type=_JsonResponse)
-    except (msgspec.DecodeError, UnicodeError, RecursionError):
+        return go_json.decode(data, _JsonResponse)
+    except msgspec.DecodeError:
         return _JsonResponse()

@@ -8,6 +8,7 @@ import os
 
 import pytest
 
+from shoal.node.model.image import ImageRecord
 from tests.node.images.making import NATIVE, OCI, Made, archive, busybox, digest, entry, image, index
 from tests.node.images.registries import FaultyRegistry
 
@@ -114,3 +115,56 @@ def test_an_image_id_is_no_version_of_a_built_in_image(sh):
 def test_a_built_in_image_finds_all_addresses_of_a_name(sh):
     said = sh("docker run --rm --add-host a:192.0.2.1 --add-host a:192.0.2.2 host getent hosts a")
     assert said.split()[::2] == ["192.0.2.1", "192.0.2.2"]
+
+
+def swap_case(value):
+    """Spell all keys of a JSON value in the other letter case."""
+    if isinstance(value, dict):
+        return {key.swapcase(): swap_case(inner) for key, inner in value.items()}
+    return list(map(swap_case, value)) if isinstance(value, list) else value
+
+
+def test_keys_are_read_in_any_letter_case(sh, tmp_path):
+    config = {"user": "1000", "ENV": ["MODE=safe"], "healthcheck": {"test": ["NONE"]}, "labels": {"Ab": "c"}}
+    made = index(**{NATIVE: (inner := fresh(config=config))})
+    made.manifest = swap_case(made.manifest)
+    shown = (
+        "docker inspect -f '{{.Config.User}} {{.Config.Env}} {{.Config.Healthcheck.Test}} {{.Config.Labels}}'"
+    )
+    with FaultyRegistry(made) as registry:
+        identity = pulled(sh, f"{registry.address}/cased")
+    assert sh(f"{shown} {identity}") == "1000 [MODE=safe] [NONE] map[Ab:c]"
+    listed = [
+        {"config": identity, "repotags": ["cased:1"], "layers": [inner.manifest["layers"][0]["digest"]]}
+    ]
+    files = {"manifest.json": json.dumps(listed), **inner.blobs}
+    (tmp_path / "a.tar").write_bytes(archive(*(entry(*file) for file in files.items())))
+    assert sh(f"docker load -qi {tmp_path}/a.tar") == "Loaded image: cased:1"
+
+
+def test_a_stored_image_still_opens_if_a_key_that_was_ignored_is_invalid():
+    document = b'{"rootfs": {}, "config": {"User": "7", "cmd": 5}}'
+    assert ImageRecord(id=digest(document), document=document).container_defaults.user == "7"
+
+
+@pytest.mark.parametrize(
+    ("annotations", "name"),
+    [
+        ({"org.opencontainers.image.ref.name": "localhost/oci:1"}, "localhost/oci:1"),
+        (
+            {"org.opencontainers.image.ref.name": "2", "io.containerd.image.name": "docker.io/library/oci:2"},
+            "oci:2",
+        ),
+        ({"org.opencontainers.image.ref.name": "latest"}, ""),
+    ],
+)
+def test_an_oci_archive_is_loaded(sh, tmp_path, annotations, name):
+    index(s390x=fresh(), **{NATIVE: (ours := fresh())}).write_layout(tmp_path)
+    listed = json.loads((tmp_path / "index.json").read_text())
+    listed["manifests"][0]["annotations"] = annotations
+    (tmp_path / "index.json").write_text(json.dumps(listed))
+    identity = ours.manifest["config"]["digest"]
+    assert sh("tar -c . | docker load -q", tmp_path).endswith(f": {name or identity}")
+    assert sh(f"docker inspect -f '{{{{.Id}}}}' {name or identity}") == identity
+    (tmp_path / "blobs" / identity.replace(":", "/")).write_text('{"rootfs": {}}')
+    assert "is damaged" in sh("tar -c . | fails docker load", tmp_path)

@@ -296,3 +296,29 @@ def test_a_proxy_that_cannot_be_used_is_named(monkeypatch):
 def test_an_older_variant_runs_on_a_newer_one(its, fitting, other):
     platform = Platform("linux", *its.split("/"))
     assert (platform.runs_on_platform(fitting), platform.runs_on_platform(other)) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("challenged", "actions", "scopes"),
+    [
+        ("", "pull", ["repository:app:pull"]),
+        ("repository:proxy/app:pull aws", "pull", ["repository:proxy/app:pull", "aws"]),
+        ("repository:app:pull", "pull,push", ["repository:app:pull,push"]),
+    ],
+)
+async def test_the_challenge_decides_the_scope_of_the_token(connect, challenged, actions, scopes):
+    asked_for = []
+
+    def with_tokens(asked):
+        if asked.path.startswith("/token"):
+            asked_for.extend(URL(asked.path).query.getall("scope"))
+            return asked.answer(200, b'{"Token": "right"}')
+        challenge = f'Bearer realm="http://{asked.server.address}/token",scope="{challenged}"'
+        is_known = asked.headers.get("Authorization") == "Bearer right"
+        return not is_known and asked.answer(401, b"", WWW_Authenticate=challenge)
+
+    with FaultyRegistry(image([]), with_tokens) as server:
+        async with connect(f"{server.address}/app") as registry:
+            registry.actions = actions
+            await registry.fetch_manifest("latest")
+    assert asked_for == scopes

@@ -1,4 +1,4 @@
-"""Decodes a request's JSON object into a struct with the semantics of Go's decoder.
+"""Decodes the JSON of requests, images and registries into structs, with the semantics of Go's decoder.
 
 Keys are case-insensitive, null means absent, and unknown keys are ignored.
 """
@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import msgspec
 from msgspec import inspect
@@ -15,6 +15,7 @@ from msgspec import inspect
 from ..errors import InvalidParameter
 
 Struct = TypeVar("Struct", bound=msgspec.Struct)
+T = TypeVar("T")
 
 NUMBER_MAX = 2**63
 """The exclusive bound of an int64, the limit for both Go and the store."""
@@ -26,9 +27,22 @@ def json_object_to_struct(raw: Mapping[str, Any], kind: type[Struct]) -> Struct:
     Raises InvalidParameter for a wrongly typed field.
     """
     try:
-        return msgspec.convert(_normalize_value(raw, _type_info(kind)), kind)
+        return convert(raw, kind)
     except msgspec.ValidationError as error:
         raise InvalidParameter(f"invalid JSON: {error}") from None
+
+
+def decode(data: bytes, kind: type[T]) -> T:
+    """Decode a JSON document into the type ``kind``. Raises msgspec.DecodeError."""
+    try:
+        return convert(msgspec.json.decode(data), kind)
+    except (UnicodeError, RecursionError) as error:
+        raise msgspec.DecodeError(str(error)) from None
+
+
+def convert(value: Any, kind: type[T]) -> T:
+    """Convert decoded JSON to the type ``kind``. Raises msgspec.ValidationError."""
+    return msgspec.convert(_normalize_value(value, _type_info(cast(type, kind))), kind)
 
 
 @lru_cache(256)
@@ -48,17 +62,33 @@ def _normalize_value(value: Any, shape: inspect.Type) -> Any:
                 value, next(member for member in shape.types if not isinstance(member, inspect.NoneType))
             )
         case inspect.StructType() if isinstance(value, dict):
-            given = {key.lower(): inner for key, inner in value.items() if inner is not None}
+            given = _by_lower_case_key(value)
             return {
                 field.encode_name: _normalize_value(given[field.encode_name.lower()], field.type)
                 for field in shape.fields
                 if field.encode_name.lower() in given
             }
-        case inspect.VarTupleType() if isinstance(value, list):
+        case inspect.VarTupleType() | inspect.ListType() if isinstance(value, list):
             return [_normalize_value(item, shape.item_type) for item in value]
         case inspect.DictType() if isinstance(value, dict):
             empty = "" if isinstance(shape.value_type, inspect.StrType) else None
             return {key: empty if inner is None else inner for key, inner in value.items()}
         case inspect.IntType() if isinstance(value, int) and not -NUMBER_MAX <= value < NUMBER_MAX:
-            raise InvalidParameter(f"invalid JSON: {value} is not a 64-bit integer")
+            raise msgspec.ValidationError(f"{value} is not a 64-bit integer")
     return value
+
+
+def _by_lower_case_key(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the fields that are not null. Of two spellings of a key the later wins, but objects merge.
+
+    >>> _by_lower_case_key({"User": "a", "user": "b", "Labels": {"x": ""}, "labels": {"y": ""}})
+    {'user': 'b', 'labels': {'x': '', 'y': ''}}
+    """
+    found: dict[str, Any] = {}
+    for key, value in fields.items():
+        earlier = found.get(key.lower())
+        if isinstance(earlier, dict) and isinstance(value, dict):
+            found[key.lower()] = earlier | value
+        elif value is not None:
+            found[key.lower()] = value
+    return found
