@@ -5,10 +5,10 @@ The keys are also kept in memory (mvcc.py). Each change is written to the file b
 The file has two tables: ``state`` (one row, the revision) and ``item`` (the current keys). History and leases
 are not persisted: the watches and lease holders that need them end with the process, too.
 
-Each revision is one SQLite transaction, in WAL mode with synchronous=NORMAL. The kernel has the data
-when the call returns, so it survives a crash of this process, and nobody waits for the disk. If the
-machine loses power, the newest changes may be missing, but the rest is consistent
-(sqlite.org/pragma.html#pragma_synchronous). That is enough for the state of one simulated host.
+Each revision is one SQLite transaction, in WAL mode. The kernel has the data when the call returns, so it
+survives a crash of this process. Only a change of a durable key also waits for the disk. If the machine loses
+power, the changes after the last durable change may be missing, but the rest is consistent
+(sqlite.org/pragma.html#pragma_synchronous).
 """
 
 from __future__ import annotations
@@ -58,12 +58,13 @@ CHECKPOINT_PAGES = 200
 class SqliteJournal:
     """Saves a key-value store's changes in a SQLite file, which only one process can have open at a time."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, is_durable: Callable[[str], bool] = lambda key: False) -> None:
         """Open the file, or create it, readable by its owner alone.
 
         Raises StoreError if the file cannot be used; the message says what to do.
         """
         self._path = path
+        self._is_durable = is_durable
         self._reserve = path.with_name(f"{path.name}-reserve")
         with translate_open_errors(path):
             ensure_private_file(path)
@@ -102,6 +103,8 @@ class SqliteJournal:
             raise StoreUnavailable(f"{self._path} cannot be written: {error}") from error
 
     def _write(self, batch: WatchEventBatch) -> None:
+        syncs = any(self._is_durable(event.key) for event in batch.events)
+        self._database.execute("PRAGMA synchronous = FULL" if syncs else "PRAGMA synchronous = NORMAL")
         with self._database:  # it commits at the end, or rolls back
             self._database.execute("BEGIN IMMEDIATE")
             for event in batch.events:
@@ -184,12 +187,15 @@ class SqliteStore(WatchableStore):
     when the store is closed.
     """
 
-    def __init__(self, path: Path, now: Callable[[], float]) -> None:
+    def __init__(
+        self, path: Path, now: Callable[[], float], is_durable: Callable[[str], bool] = lambda key: False
+    ) -> None:
         """Open the store in the SQLite file ``path``, creating the file with mode 0600 if it is missing.
 
+        ``is_durable`` tells for a key whether its changes must survive a power failure of the machine.
         Raises StoreError if the file is unusable, for example because it is damaged.
         """
-        self._journal = SqliteJournal(path)
+        self._journal = SqliteJournal(path, is_durable)
         mvcc = VersionedKeyValueState(self._journal.write, *self._journal.read())
         super().__init__(mvcc, now, f"the store in {path}")
 

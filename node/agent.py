@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import random
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 
 from shoal.kvstore.optional import OptionalStore
@@ -32,7 +32,7 @@ from .chaos.store import FaultyStore
 from .chaos.table import FaultTable
 from .chaos.transit import NatSenderTracker
 from .chaos.underlay import FaultyUnderlay
-from .config import NodeConfig
+from .config import LanNeighborAddresses, NodeConfig
 from .containers.access import AccessLimitChecker
 from .containers.connect import ContainerNetworkConnector
 from .containers.container_records import ContainerRecordStore
@@ -40,7 +40,7 @@ from .containers.containers import Containers
 from .containers.execs import ContainerExecManager
 from .containers.instances import ContainerInstanceRegistry
 from .containers.migration import migrate_containers
-from .containers.node_restart import kill_containers, restore_containers, stop_containers
+from .containers.node_restart import STOP_TIMEOUT_S, kill_containers, restore_containers, stop_containers
 from .containers.programs import ContainerProcessApi
 from .containers.runtimes import Runtimes
 from .containers.sandbox_builder import SandboxBuilder
@@ -448,16 +448,24 @@ class Agent:
         )
         return RestrictedEngineApi(self.backend, self.clock, limit, caller)
 
+    def add_neighbors(self, neighbors: Mapping[str, LanNeighborAddresses]) -> None:
+        """Connect to the hosts that were added to the LAN after this node's start. Skip known hosts."""
+        for name, neighbor in neighbors.items():
+            if name not in self.config.neighbors:
+                self.config.neighbors[name] = neighbor
+                self.address_book.add_neighbor(name, neighbor)
+                self.machine.add_to_lan(neighbor.underlay_address)
+
     def _receive_datagram(self, channel: Channel, source: str, datagram: bytes) -> None:
         self.switchboard.receive(channel, source, datagram, self.clock.now())
 
     # -- stopping ---------------------------------------------------------------------------------
 
-    async def stop(self, *, graceful: bool = True) -> None:
+    async def stop(self, *, graceful: bool = True, grace_s_max: float = STOP_TIMEOUT_S) -> None:
         """Stop the node. ``graceful=False`` imitates a crash: nothing is released, no peer is notified."""
         await self.services.close()
         if graceful:
-            await stop_containers(self.container_records, self.instances, self.supervisor)
+            await stop_containers(self.container_records, self.instances, self.supervisor, grace_s_max)
             await self.membership.revoke_member_lease()
             await self.layers.write()
         self.layers.close()

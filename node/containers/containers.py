@@ -48,13 +48,11 @@ from .defaults import (
 from .instances import ContainerInstance, ContainerInstanceRegistry
 from .mounts import requested_mounts
 from .resources import apply_update, check_resources
-from .restart_policy import cancels_restart_policy, stop_signal
+from .restart_policy import cancels_restart_policy, stop_grace_s, stop_signal
 from .sandbox_builder import SandboxBuilder
 from .supervisor import ContainerSupervisor
 from .volumes import Volumes
 
-STOP_TIMEOUT_S = 10
-"""The default grace period of `docker stop` before it sends SIGKILL."""
 KILL_TIMEOUT_S = 10.0
 
 
@@ -335,8 +333,7 @@ class Containers:
 
 def _grace_period_s(container: ContainerRecord, timeout_s: int | None) -> int:
     """Return the seconds that `docker stop` waits before SIGKILL. A negative value means forever."""
-    limit = container.spec.stop_timeout_s if timeout_s is None else timeout_s
-    return STOP_TIMEOUT_S if limit is None else limit
+    return stop_grace_s(container) if timeout_s is None else timeout_s
 
 
 def _built_in_substitute_warning(reference: str, image: catalogue.Image) -> str:

@@ -11,34 +11,45 @@ from ..model.times import format_rfc3339
 from ..runtime.signals import SIGKILL
 from .container_records import ContainerRecordStore
 from .instances import ContainerInstanceRegistry
-from .restart_policy import should_start_on_node_boot, stop_signal
+from .restart_policy import should_start_on_node_boot, stop_grace_s, stop_signal
 from .supervisor import ContainerSupervisor
 
 STOP_TIMEOUT_S = 1.0
-"""The grace period on node shutdown for a program that handles its stop signal."""
+"""The default limit of the grace periods on node shutdown."""
 KILLED_BY_CRASH = 255
 """The exit code of a container that was running when its node crashed."""
 
 
 async def stop_containers(
-    records: ContainerRecordStore, instances: ContainerInstanceRegistry, supervisor: ContainerSupervisor
+    records: ContainerRecordStore,
+    instances: ContainerInstanceRegistry,
+    supervisor: ContainerSupervisor,
+    grace_s_max: float,
 ) -> None:
-    """Stop all containers concurrently, as `docker stop` does, and record their exits."""
+    """Stop all containers concurrently, as `docker stop` does, and record their exits.
+
+    Each container gets its own grace period, but at most ``grace_s_max`` seconds.
+    """
     supervisor.shut_down()
     known = [container.id for container in records.all_newest_first() if container.id in instances.by_id]
-    await asyncio.gather(*(_stop_container(identity, instances, supervisor) for identity in known))
+    await asyncio.gather(
+        *(_stop_container(identity, instances, supervisor, grace_s_max) for identity in known)
+    )
 
 
 async def _stop_container(
-    identity: str, instances: ContainerInstanceRegistry, supervisor: ContainerSupervisor
+    identity: str, instances: ContainerInstanceRegistry, supervisor: ContainerSupervisor, grace_s_max: float
 ) -> None:
     container, instance = await instances.find_when_state_is_stable(identity)
     if instance.restart is not None:
         await supervisor.stop_restarting(container, instance)
     if instance.task is not None:
         signal = stop_signal(container)
+        grace_s: float = stop_grace_s(container)
+        if not 0 <= grace_s <= grace_s_max:
+            grace_s = grace_s_max
         # A program that ignores the signal would be killed after the timeout: kill it at once.
-        timeout_s = STOP_TIMEOUT_S if await instance.task.handles_signal(signal) else 0
+        timeout_s = max(grace_s, STOP_TIMEOUT_S) if await instance.task.handles_signal(signal) else 0
         await supervisor.stop(container, instance, signal, timeout_s)
         supervisor.emit(container, "stop")
 

@@ -6,6 +6,7 @@ from ..model.container import ContainerRecord
 from ..model.times import NEVER
 from ..runtime.signals import SIGKILL, parse_signal
 
+STOP_GRACE_S = 10
 BACKOFF_MIN_S = 0.1
 BACKOFF_MAX_S = 60.0
 BACKOFF_RESET_S = 10.0
@@ -16,6 +17,11 @@ def stop_signal(container: ContainerRecord) -> int:
     """Return the signal that `docker stop` sends to a container."""
     stored = container.spec.stop_signal.upper().removeprefix("SIG")  # a stored container can have "SIG42"
     return parse_signal(stored or "TERM")
+
+
+def stop_grace_s(container: ContainerRecord) -> int:
+    """Return how long `docker stop` waits by default before it kills a container; negative means forever."""
+    return STOP_GRACE_S if container.spec.stop_timeout_s is None else container.spec.stop_timeout_s
 
 
 def cancels_restart_policy(container: ContainerRecord, signal: int) -> bool:

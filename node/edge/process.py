@@ -1,8 +1,7 @@
 """Runs one node as a process: starts all its components, and stops them at SIGTERM or SIGINT.
 
 The log, the stores and the sockets to other nodes open first, then the agent, and last the gRPC server and
-the Engine API. They close in reverse order, within four seconds. A signal during the start stops the node in
-the same way.
+the Engine API. They close in reverse order. A signal during the start stops the node in the same way.
 """
 
 from __future__ import annotations
@@ -13,19 +12,21 @@ import os
 import random
 import signal
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import AsyncExitStack, closing
 from dataclasses import dataclass, replace
 from typing import Any
 
 from shoal.kvstore.errors import StoreError
+from shoal.kvstore.mvcc import FIRST_REVISION
 from shoal.kvstore.sqlite import SqliteStore
 from shoal.kvstore.store import Store
 from shoal.linux import syscalls
 from shoal.machine import descriptor_limit, timeouts
 
 from ..agent import Agent
-from ..config import NodeConfig
+from ..config import LanNeighborAddresses, NodeConfig
+from ..containers.node_restart import STOP_TIMEOUT_S
 from ..datapath.drops import EXPLANATIONS, DropReason
 from ..dependencies import NodeIoDependencies
 from ..errors import InvalidParameter, NodeError, TimedOut
@@ -36,6 +37,7 @@ from ..rpc.v1.chaos_pb2_grpc import add_ChaosServiceServicer_to_server
 from ..rpc.v1.inspection_pb2_grpc import add_InspectionServiceServicer_to_server
 from ..rpc.v1.log_pb2_grpc import add_LogServiceServicer_to_server
 from ..rpc.v1.node_pb2_grpc import add_NodeServiceServicer_to_server
+from ..state import keys
 from ..tasks import exception_event_fields
 from .builtin_images.root_trees import IMAGES_CACHE
 from .clock import SystemClock
@@ -55,6 +57,7 @@ from .sockets.address_discovery import wait_for_address_change
 from .sockets.host_ports import MachinePortPublisher
 from .sockets.internet import RealInternetConnector
 from .sockets.underlay import UdpUnderlay
+from .stop_signals import StopSignalHandler
 from .swarm_stores import SwarmEtcdManager
 from .telemetry.call_reports import CallReportSender
 from .telemetry.event_log import TelemetryEventLogger
@@ -68,8 +71,8 @@ from .veth.frame_time import CURRENT_FRAME
 
 GARBAGE_THRESHOLDS = (20_000, 20, 20)
 """Makes garbage collection rare (gc.set_threshold): nodes create many records, but few cycles."""
-STOP_S = 4.0
-"""How long a node may take to stop; the operating system cleans up the rest."""
+STOP_S = 3.0
+"""How long a node may take to stop, beyond its containers' grace; the operating system cleans up the rest."""
 JOINED_POLL_S = 0.01
 CALLS_GRACE_S = 0.5
 """The grace period for gRPC calls in flight when the node stops."""
@@ -91,6 +94,12 @@ class SupervisorOptions:
     """The node is ready only when it has joined, and sees these members."""
     wrap_api: Callable[[Application], Application] = lambda app: app
     """Wraps the Engine API on the user's socket. The sockets inside containers serve the unwrapped API."""
+    is_durable: bool = True
+    """Whether all that the node confirms must survive a power failure of the machine."""
+    sigterm_grace_s: float = STOP_TIMEOUT_S
+    """The limit of the containers' grace periods after SIGTERM. After SIGINT, it is always one second."""
+    read_neighbors: Callable[[], Mapping[str, LanNeighborAddresses]] | None = None
+    """Returns the other hosts that the LAN has now. The node calls it at each SIGHUP."""
 
 
 ALONE = SupervisorOptions()
@@ -121,7 +130,7 @@ async def serve(
     the node cannot start.
     """
     descriptor_limit.raise_open_file_limit()
-    _cancel_task_on_stop_signal()
+    stop = StopSignalHandler(supervision.sigterm_grace_s)
     async with AsyncExitStack() as opened:
         clock = SystemClock()
         output = LogLineWriter(config.log_path)
@@ -132,10 +141,10 @@ async def serve(
         timeouts.listeners.append(lambda what: telemetry.emit("node.timed_out", waited_for=what))
         opened.callback(timeouts.listeners.pop)
         parts = AsyncExitStack()
-        opened.push_async_callback(_close_components_with_timeout, parts, telemetry)
+        opened.push_async_callback(_close_components_with_timeout, parts, telemetry, stop)
         try:
             config = await ensure_joined(config)
-            store = await _start_node_components(config, clock, telemetry, parts, supervision)
+            store = await _start_node_components(config, clock, telemetry, parts, supervision, stop)
             telemetry.emit("node.ready", pid=os.getpid())
             ready()
             # Otherwise only a signal ends it.
@@ -158,12 +167,15 @@ async def _start_node_components(
     telemetry: TelemetryExporter,
     parts: AsyncExitStack,
     supervision: SupervisorOptions,
+    stop: StopSignalHandler,
 ) -> Store | None:
     """Start all components of the node, and register their cleanup on the exit stack ``parts``.
 
     Returns the swarm's store, or None if none is configured.
     """
-    own = SqliteStore(config.directory / "state.db", clock.now)
+    own = SqliteStore(
+        config.directory / "state.db", clock.now, lambda key: supervision.is_durable and keys.is_durable(key)
+    )
     parts.push_async_callback(own.close)
     credentials = load_node_credentials(config, clock.wall())
     shown = credentials.grpc_channel_credentials if credentials is not None else lambda: None
@@ -179,6 +191,7 @@ async def _start_node_components(
     journals = ContainerOutputJournalWriter(config.directory)
     parts.callback(journals.close)
     runtime = _make_runtime(config, telemetry)
+    runtime.is_durable = supervision.is_durable
     parts.push_async_callback(runtime.close)
     machine = os.uname().machine
     deps = NodeIoDependencies(
@@ -197,12 +210,13 @@ async def _start_node_components(
     )
     if not _has_unauthenticated_tcp_api(config):  # otherwise any caller could use this machine's network
         deps = replace(deps, content=DiskImageStorage(config, runtime), internet=RealInternetConnector())
-    agent = Agent(config, deps, _make_rng(config))
+    agent = Agent(config, deps, _make_rng(config, (await own.list(keys.IDENTITY)).revision))
+    _follow_neighbors(agent, supervision)
     agent.faults.frame_sent_at = CURRENT_FRAME.sent_at
     underlay.refused_late = lambda: agent.counters.count_segment_drops(DropReason.UNDERLAY_FULL)
     parts.push_async_callback(telemetry.close)
     reports = parts.enter_context(closing(CallReportSender(config.directory, agent.container_faults.calls)))
-    parts.push_async_callback(agent.stop)
+    parts.push_async_callback(lambda: agent.stop(grace_s_max=stop.grace_s_max))
     runtime.host_files = EmulatedHostFileProvider(
         config.name, lambda: agent.backend.system.node_info().id, agent.api_for
     )
@@ -339,39 +353,37 @@ def _enable_diagnostic_events(agent: Agent) -> None:
     )
 
 
-def _make_rng(config: NodeConfig) -> random.Random:
-    """Create the node's random number generator, seeded from the configured seed and the node's name.
+def _make_rng(config: NodeConfig, revision: int) -> random.Random:
+    """Create the node's random number generator. Without a configured seed, it differs at every start.
 
-    If no seed is configured, the generator produces different numbers on every start.
+    ``revision`` is that of the node's own store. It keeps a restarted node from drawing its old ids again.
     """
-    return random.Random(f"{config.seed}/{config.name}") if config.seed is not None else random.Random()
+    if config.seed is None:
+        return random.Random()
+    seed = f"{config.seed}/{config.name}"
+    return random.Random(seed if revision == FIRST_REVISION else f"{seed}/{revision}")
 
 
-def _cancel_task_on_stop_signal() -> None:
-    """Make the first SIGTERM or SIGINT cancel the current asyncio task. Later signals are ignored."""
-    loop = asyncio.get_running_loop()
-    serving = asyncio.current_task()
-    assert serving is not None
-
-    def on_first_signal() -> None:
-        for number in (signal.SIGTERM, signal.SIGINT):
-            loop.add_signal_handler(number, lambda: None)
-        serving.cancel()
-
-    for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, on_first_signal)
+def _follow_neighbors(agent: Agent, supervision: SupervisorOptions) -> None:
+    """Have the node learn of added hosts at each SIGHUP, also at one that arrived while it was blocked."""
+    if (read := supervision.read_neighbors) is not None:
+        asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, lambda: agent.add_neighbors(read()))
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGHUP])
 
 
-async def _close_components_with_timeout(parts: AsyncExitStack, telemetry: Telemetry) -> None:
+async def _close_components_with_timeout(
+    parts: AsyncExitStack, telemetry: Telemetry, stop: StopSignalHandler
+) -> None:
     """Shut down all components of the node.
 
-    After STOP_S seconds, the shutdown step in progress is cancelled, and the remaining steps still run.
+    After the timeout, the shutdown step in progress is cancelled, and the remaining steps still run.
     """
+    timeout_s = STOP_S + stop.grace_s_max
     try:
-        async with timeouts.timeout(STOP_S):
+        async with timeouts.timeout(timeout_s):
             await parts.aclose()
     except TimeoutError:
-        telemetry.emit("node.stopped_late", after_s=STOP_S)
+        telemetry.emit("node.stopped_late", after_s=timeout_s)
 
 
 def _make_exception_handler(

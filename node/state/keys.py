@@ -84,3 +84,11 @@ def address(network_id: str, text: str) -> str:
 def disk(identity: str) -> str:
     """Return the prefix of all keys of a container's disk."""
     return f"{DISKS}{identity}/"
+
+
+def is_durable(key: str) -> bool:
+    """Return whether a change of this key in a node's own store must wait for the disk.
+
+    Logs change too often for that, and a node that starts releases its endpoints and their addresses anyway.
+    """
+    return not key.startswith((DISKS, ENDPOINTS, ADDRESSES, LAST_ADDRESS))

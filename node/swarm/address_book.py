@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..config import NodeConfig
+from ..config import LanNeighborAddresses, NodeConfig
 from ..interfaces import Channel
 from ..model.member import Member
 from ..state.store_cache import StoreCache
@@ -16,15 +16,8 @@ class SwarmNameLookup:
 
     def __init__(self, swarm: StoreCache, config: NodeConfig) -> None:
         self._swarm = swarm
-        self._neighbors = {
-            f"{kind} {address}": name
-            for name, neighbor in config.neighbors.items()
-            for kind, address in (
-                ("underlay", neighbor.underlay_address),
-                ("lan", neighbor.lan_address),
-                ("control", f"{neighbor.underlay_address}:{config.control_port}"),
-            )
-        }
+        self._control_port = config.control_port
+        self._neighbors: dict[str, str] = {}
         """Maps addresses to the names of configured neighbors, which need not belong to this swarm."""
         self.lapsed: dict[str, Member] = {}
         """The swarm's nodes that have lost their lease, by name. They may still use the LAN."""
@@ -34,6 +27,14 @@ class SwarmNameLookup:
         self._nodes: dict[str, str] = {}
         """Cache of node names by underlay, LAN and control address, valid at ``_member_changes``."""
         self._member_changes = -1
+        for name, neighbor in config.neighbors.items():
+            self.add_neighbor(name, neighbor)
+
+    def add_neighbor(self, name: str, neighbor: LanNeighborAddresses) -> None:
+        """Remember the addresses of another host on the LAN."""
+        self._neighbors[f"underlay {neighbor.underlay_address}"] = name
+        self._neighbors[f"lan {neighbor.lan_address}"] = name
+        self._neighbors[f"control {neighbor.underlay_address}:{self._control_port}"] = name
 
     def node_at_underlay_address(self, underlay_address: str) -> str:
         """Return the name of the node with this underlay address, or "" if it is unknown.

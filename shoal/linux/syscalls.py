@@ -111,6 +111,11 @@ def unmount_if_mounted(target: str) -> None:
             raise
 
 
+def syncfs(descriptor: int) -> None:
+    """Write the file system of an open file to its disk (syncfs(2))."""
+    _check_syscall_result(_libc.syncfs(descriptor), "syncfs")
+
+
 def stop_thread(thread: int) -> None:
     """Send SIGSTOP to a thread, so that its process stops before that thread runs again (tkill(2))."""
     with contextlib.suppress(ProcessLookupError):

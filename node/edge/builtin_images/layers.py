@@ -20,6 +20,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from shoal.machine import durable_files
+
 from ...errors import Failed
 from ...runtime.catalogue import Image
 from ...runtime.users import GROUPS, USERS
@@ -84,6 +86,7 @@ def _build_atomically(folder: Path, build: Callable[[Path], None]) -> None:
         new.mkdir()
         build(new)
         _make_world_readable(new)
+        durable_files.sync_file_system(new)  # or a power failure leaves empty programs in the cache
         new.rename(folder)
     finally:
         shutil.rmtree(new, ignore_errors=True)

@@ -212,6 +212,7 @@ class FastPathServer:
 def listen(directory: Path) -> socket.socket:
     """Create the listening socket of a cluster's fast path, with mode 0600. Raises OSError."""
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    (directory / SOCKET).unlink(missing_ok=True)  # of the cluster's last run
     before = os.umask(0o177)
     try:
         listening.bind(str(directory / SOCKET))

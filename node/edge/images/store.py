@@ -27,6 +27,7 @@ from pathlib import Path
 
 import msgspec
 
+from shoal.machine import durable_files
 from shoal.versions.stored_formats import LAYERS, MARK, UnknownFormat
 
 from ...errors import Failed
@@ -138,12 +139,13 @@ class LayerStore:
     def retain_layers(self, layers: Collection[str]) -> None:
         """Record which image layers this emulated host uses, so that no cleanup deletes them."""
         if _read_layer_list(self._own_list) != set(layers):
-            self._own_list.with_suffix(".new").write_text(LAYERS.version_line + "\n".join(sorted(layers)))
-            self._own_list.with_suffix(".new").replace(self._own_list)
+            listed = LAYERS.version_line + "\n".join(sorted(layers))
+            durable_files.replace_file(self._own_list, listed.encode())
         link = self.root / "hosts" / digest_of(bytes(self._own_list))[-16:]
         if layers and not link.is_symlink():
             self.create_directories()
             link.symlink_to(self._own_list)
+            durable_files.sync(link.parent)
 
     def needed_layers(self) -> set[str]:
         """Return the digests of the image layers that at least one emulated host still uses."""

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from shoal.linux import syscalls
+from shoal.machine import durable_files
 
 from ...errors import Failed, InvalidParameter
 from ...model.image import Layer
@@ -144,7 +145,10 @@ class ImageOperationWorkspace:
         (new / "blob").hardlink_to(blob)
         (new / "layer.json").write_bytes(encode_store_file(StoredLayer(layer, compression)))
         self.lock_directory(new)
+        # A layer in the store is never unpacked again, so a power failure must not leave a part of it there.
+        await asyncio.to_thread(durable_files.sync_file_system, new)
         self.move_into_store(new, self.store.folder_for_digest("layer", layer.id))
+        await asyncio.to_thread(durable_files.sync, self.store.root)
         if self.find_and_lock_layer(layer.id) is None:
             raise Failed(f"another host has just deleted {what}: try again")
         return layer

@@ -23,18 +23,19 @@ NO_LINKS = "it leads through a symlink, and a container has asked for it; name t
 USER_FILES = ("etc/passwd", "etc/group")
 USER_FILE_BYTES_MAX = 32_768
 VOLATILE_MARK = "work/incompat/volatile"
-"""A "volatile" mount leaves this in its work directory, and overlayfs refuses a new mount while it exists.
-
-Without "volatile", each container's exit would wait until the whole file system is synced to disk.
-"""
+"""A "volatile" mount leaves this in its work directory, and overlayfs refuses a new mount while it exists."""
 
 
-def mount_container_rootfs(directory: str, layers: list[str], work: str = "work") -> dict[str, str]:
+def mount_container_rootfs(
+    directory: str, layers: list[str], work: str = "work", *, is_durable: bool = False
+) -> dict[str, str]:
     """Mount a container's root file system at DIRECTORY/root with overlayfs.
 
     ``layers`` are the image's directories, topmost first. The container's changes go to DIRECTORY/upper.
     ``work`` names the work directory of overlayfs in DIRECTORY, which no other mount may be using.
     Returns the contents of the container's passwd and group files.
+
+    With ``is_durable``, fsync(2) reaches the disk. The price is that unmounting syncs the whole file system.
     """
     for name in ("upper", work, "root"):
         os.makedirs(f"{directory}/{name}", exist_ok=True)
@@ -47,9 +48,8 @@ def mount_container_rootfs(directory: str, layers: list[str], work: str = "work"
             opened.callback(os.close, number := os.open(layer, syscalls.O_PATH | os.O_DIRECTORY))
             short.append(f"/proc/self/fd/{number}")
         own = f"upperdir={directory}/upper,workdir={directory}/{work}"
-        syscalls.mount(
-            "overlay", root, "overlay", options=f"userxattr,volatile,lowerdir={':'.join(short)},{own}"
-        )
+        flags = "userxattr" if is_durable else "userxattr,volatile"
+        syscalls.mount("overlay", root, "overlay", options=f"{flags},lowerdir={':'.join(short)},{own}")
     return read_passwd_and_group(directory)
 
 
@@ -59,7 +59,7 @@ def check_overlayfs(directory: str) -> None:
     On failure, raises an OSError whose ``filename`` attribute is "overlay", to identify the missing feature.
     """
     try:
-        os.makedirs(f"{directory}/layer")
+        os.makedirs(f"{directory}/layer", exist_ok=True)  # a keeper that was killed here has left it
         mount_container_rootfs(directory, [f"{directory}/layer"])
         syscalls.unmount_if_mounted(f"{directory}/root")
     except OSError as error:

@@ -95,9 +95,11 @@ class FileRequestHandlers:
     def __init__(self, programs: ContainerProcessManager) -> None:
         self._programs = programs
 
-    def mount_root(self, reply: ReplySender[dict[str, str]], directory: str, layers: list[str]) -> None:
+    def mount_root(
+        self, reply: ReplySender[dict[str, str]], directory: str, layers: list[str], is_durable: bool = False
+    ) -> None:
         """Mount a container's root file system; reply with its passwd and group files."""
-        reply.send(files.mount_container_rootfs(directory, layers))
+        reply.send(files.mount_container_rootfs(directory, layers, is_durable=is_durable))
 
     def read_users(self, reply: ReplySender[dict[str, str]], directory: str) -> None:
         """Reply with the container's current passwd and group files."""

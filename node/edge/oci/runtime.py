@@ -92,6 +92,8 @@ class CrunRuntime:
         self._watched = DataFolderFuseMounter(directory)
         self.volumes = VolumeDirectoryManager(self.get_or_start_keeper, self._watched)
         self._bind_sources = BindMountChecker(directory, Path.home())
+        self.is_durable = False
+        """Whether the files that containers sync outside their volumes must survive a power failure."""
         self.host_files: EmulatedHostFileProvider | None = None
         """Makes the host's own files for containers. The node sets it when its Engine API exists."""
 
@@ -253,7 +255,10 @@ class CrunRuntime:
         tree = await self.trees.for_container(program.image)
         layers = [str(layer) for layer in tree.layers]
         user_files = await keeper.run_request(
-            FileRequestHandlers.mount_root, directory=str(directory), layers=layers
+            FileRequestHandlers.mount_root,
+            directory=str(directory),
+            layers=layers,
+            is_durable=self.is_durable and not container.spec.auto_remove,
         )
         await self._bind_sources.check_source_paths(container.mounts, keeper)  # again: symlinks can change
         if self.host_files is not None:
