@@ -64,7 +64,10 @@ def build_folder_once(folder: Path, build: Callable[[Path], None]) -> Path:
                 delete_unused_cache_entries(folder.parent)
                 _build_atomically(folder, build)
     except OSError as error:
-        raise Failed(f"cannot write to {folder}: {error.strerror or error}") from None
+        path = Path(error.filename) if isinstance(error.filename, str) else folder
+        if path.is_relative_to(folder.parent) or path in folder.parents:
+            raise Failed(f"cannot write to {folder}: {error.strerror or error}") from None
+        raise Failed(f"cannot make {folder}: {path}: {error.strerror}") from None
     return folder
 
 

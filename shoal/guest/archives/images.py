@@ -10,7 +10,6 @@ import json
 import mmap
 import re
 import tarfile
-import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
@@ -31,7 +30,7 @@ from shoal.cluster.testbed.images.supply import ImageSupplier
 from shoal.cluster.testbed.images.wanted import WantedImage, is_built_in_image, wanted_images
 from shoal.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive, proc_fd_path_of
 from shoal.guest.inputs import RunInputHash, sha256_of_values
-from shoal.guest.kernel.build import CACHE
+from shoal.guest.kernel.build import temporary_file_in_cache
 from shoal.guest.machine import BootConfig, GuestMachine
 from shoal.guest.messages import LAYERS, SAVED, Data, Image, Unpack
 from shoal.guest.progress import Progress
@@ -301,4 +300,4 @@ class _ImageUnpacker:
         return self._saved
 
     def _new_temporary_file(self) -> IO[bytes]:
-        return self.opened.enter_context(tempfile.TemporaryFile(dir=CACHE))
+        return self.opened.enter_context(temporary_file_in_cache())

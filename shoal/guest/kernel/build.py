@@ -8,8 +8,10 @@ import platform
 import re
 import shutil
 import subprocess
+import tempfile
 from dataclasses import dataclass
 from pathlib import Path
+from typing import IO
 
 from shoal.advice.packages import install_command
 from shoal.advice.suggestions import suggested_command
@@ -77,6 +79,15 @@ def check_kernel_can_be_built() -> None:
         missing.append("libc6-dev")
     if missing:
         raise Unavailable(f"building the guest kernel needs more tools: {install_command(*missing)}")
+
+
+def temporary_file_in_cache() -> IO[bytes]:
+    """Open a file without a name in the cache, which has more room than /tmp. Raises Failed."""
+    try:
+        CACHE.mkdir(mode=0o700, parents=True, exist_ok=True)
+        return tempfile.TemporaryFile(dir=CACHE)
+    except OSError as error:
+        raise Failed(f"cannot write to {CACHE}: {error.strerror}. XDG_CACHE_HOME moves the cache") from None
 
 
 def find_or_build_kernel(
