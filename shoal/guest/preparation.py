@@ -9,7 +9,6 @@ import json
 import mmap
 import re
 import sys
-import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -21,12 +20,13 @@ from shoal.cluster.testbed.compose_files import is_project_named_after_folder
 from shoal.cluster.testbed.temporary import required_etcd_member_count
 from shoal.guest.archives import images, system
 from shoal.guest.archives.built_in import pack_built_in_images
+from shoal.guest.archives.closed_folders import pack_mounted_files
 from shoal.guest.archives.cpio import CachedArchive, proc_fd_path_of
 from shoal.guest.archives.environment import VirtualEnvironment
 from shoal.guest.archives.mounts import GuestMountMapper, mounted_paths
 from shoal.guest.dates import guest_clock_start_date
 from shoal.guest.inputs import RunInputHash, sha256_of_values
-from shoal.guest.kernel.build import CACHE, find_or_build_kernel
+from shoal.guest.kernel.build import find_or_build_kernel, temporary_file_in_cache
 from shoal.guest.machine import MEMORY, BootConfig, GuestExitedEarly
 from shoal.guest.messages import Deploy, Play
 from shoal.guest.processor import processor_identity
@@ -98,9 +98,9 @@ class PreparedGuestFiles:
             ]
             if not any(map(environment.root_folder.is_relative_to, paths)):
                 left_out.append(environment.root_folder.resolve())
-        self._files = tempfile.TemporaryFile(dir=CACHE)  # noqa: SIM115 - it has no name, and goes with this object
-        self._contents = self._mounts.write(
-            self._files.write, left_out, keeps_modes=self._images.needs_group_0
+        self._files = temporary_file_in_cache()
+        self._contents = pack_mounted_files(
+            self._mounts, self._files, left_out, keeps_modes=self._images.needs_group_0
         )
         self._files.flush()
         self._model = project and self._compose_project_with_guest_paths(project, scenario)

@@ -42,7 +42,8 @@ def as_junit(result: TryCommandResult) -> str:
     if result.stopped:
         cases.append(JUnitCase(UNDECIDED, 0.0, "error", [result.stopped, result.output, result.logs]))
     root = ElementTree.Element("testsuites")
-    root.append(build_test_suite(f"shoal try: {result.title}", result.title, cases, result.lasted_s))
+    notes = "\n".join(result.notes)
+    root.append(build_test_suite(f"shoal try: {result.title}", result.title, cases, result.lasted_s, notes))
     return as_xml(root)
 
 

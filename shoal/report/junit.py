@@ -49,7 +49,8 @@ def junit(results: Sequence[Result]) -> str:
     root = ElementTree.Element("testsuites")
     for result in results:
         name = f"{result.title} ({result.world}, seed {result.seed})"
-        root.append(build_test_suite(name, result.title, _test_cases(result), result.lasted_s))
+        notes = "\n".join(result.notes)
+        root.append(build_test_suite(name, result.title, _test_cases(result), result.lasted_s, notes))
     return as_xml(root)
 
 

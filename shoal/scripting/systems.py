@@ -81,6 +81,8 @@ class ComposeAndTrafficMixin:
             session.wait_for(set_up(scenario, testbed, session.docker, running.build_and_start_services))
         except StepFailed as error:
             raise Refused(str(error)) from None
+        for note in running.copy_notes:
+            output.warn_once(note)
         session.wait_for(session.run.add_partial_scenario(scenario))
         session.known_at = testbed.now() + PROPAGATION_S
         placed = session.docker.containers

@@ -141,7 +141,7 @@ async def play_on_testbed(
 
     ``model`` is the parsed Compose configuration. Without it, the Compose files are read.
     """
-    project, start, notes = None, None, []
+    project, running, start, notes = None, None, None, []
     if scenario.compose:
         output = ComposeProgressLogger(log)
         project = DeployableComposeProject.from_compose_model(
@@ -156,4 +156,4 @@ async def play_on_testbed(
         )
     check_machines_fit_scenario(testbed.hosts, scenario, project)
     result = await timeline(scenario).play(project=start)
-    return replace(result, notes=(*notes, *result.notes))
+    return replace(result, notes=(*notes, *(running.notes if running else ()), *result.notes))

@@ -66,9 +66,9 @@ def play_finding(
     planner = FaultExperimentRunner(base, project, options, story)
     if options.command and not options.tester:
         require_published_ports_free(project, output.warn_once)
-    image_notes = run_experiments_on_live_cluster(planner, output, progress, local_images=local_images)
+    start_notes = run_experiments_on_live_cluster(planner, output, progress, local_images=local_images)
     tried = planner.recorder.result
-    notes = (*image_notes, *f"{tried.output}\n{tried.logs}".strip().splitlines())
+    notes = (*start_notes, *f"{tried.output}\n{tried.logs}".strip().splitlines())
     result = Result(
         title=scenario.title,
         world="live",

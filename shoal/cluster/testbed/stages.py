@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import errno
 import socket
 from collections.abc import AsyncIterator, Callable
@@ -41,15 +42,18 @@ def run_experiments_on_live_cluster(
 ) -> list[str]:
     """Run the fault experiments of `shoal try` on a temporary live cluster.
 
-    Return the notes on where the images come from. Raises Unsupported, ClusterError and KeyboardInterrupt.
+    Return the notes on images and mounts. Raises Unsupported, ClusterError and KeyboardInterrupt.
     """
     with temporary_cluster(planner.scenario, progress, planner.project.model, saves_cpu=True) as cluster:
         wanted = wanted_images(planner.scenario, planner.project)
         images = ImageSupplier(wanted, hosts_of_cluster(cluster), output.log, local_images=local_images)
         images.prepare()
         planner.recorder.add_notes(*images.notes)
-        run_until_interrupt(planner.run(partial(_deploy_project_for_experiments, cluster, planner, output)))
-    return images.notes
+        notes = dict.fromkeys(images.notes)
+        run_until_interrupt(
+            planner.run(partial(_deploy_project_for_experiments, cluster, planner, output, notes))
+        )
+    return [*notes]
 
 
 def require_published_ports_free(project: DeployableComposeProject, warn: Callable[[str], None]) -> None:
@@ -74,11 +78,11 @@ def require_published_ports_free(project: DeployableComposeProject, warn: Callab
 
 @asynccontextmanager
 async def _deploy_project_for_experiments(
-    cluster: str, planner: FaultExperimentRunner, output: ComposeProgressLogger
+    cluster: str, planner: FaultExperimentRunner, output: ComposeProgressLogger, notes: dict[str, None]
 ) -> AsyncIterator[ProjectUnderTest]:
     """Start the Compose project for experiments of `shoal try`, and remove it with its volumes afterwards.
 
-    Raises ExperimentsStopped if the project does not start.
+    It adds to ``notes``. Raises ExperimentsStopped if the project does not start.
     """
     project, is_first = planner.project, not planner.recorder.result.graph.services
     scenario = project.add_networks_and_client_container(planner.scenario)
@@ -98,7 +102,10 @@ async def _deploy_project_for_experiments(
             except StepFailed as error:
                 logs = await describe_containers(run)
                 raise ExperimentsStopped(f"the project does not start: {error}", logs=logs) from None
-            planner.project = running.project
+            finally:
+                notes.update(dict.fromkeys(running.notes))
+                planner.recorder.add_notes(*running.notes)
+            planner.project = dataclasses.replace(project, idle=running.project.idle)
             planner.scenario = replace(planner.scenario, idle=running.project.idle)
             await run.recovery.wait_for_propagation()
             calls.reset_time_origin(testbed.now())

@@ -70,7 +70,7 @@ class LiveTestbed:
     """
 
     world, can_stall = "live", True
-    avoids_polling = False
+    avoids_polling, mounts_real_files = False, True
     load = staticmethod(timeouts.load)
 
     def __init__(

@@ -26,8 +26,8 @@ Filter = Callable[[Path], bool]
 class CpioWriter:
     """Writes a cpio archive, adding any missing parent folders before each entry.
 
-    Copied files get a fixed owner and timestamp, unless ``is_exact`` is set. ``mode_of`` maps a file's real
-    mode to its mode in the archive.
+    Copied files get a fixed timestamp and the user and group from ``owner_of``, unless ``is_exact`` is set.
+    ``mode_of`` maps a file's real mode to its mode in the archive.
     """
 
     def __init__(
@@ -36,8 +36,9 @@ class CpioWriter:
         *,
         is_exact: bool = False,
         mode_of: Callable[[int], int] = lambda mode: mode,
+        owner_of: Callable[[os.stat_result], tuple[int, int]] = lambda _: (0, 0),
     ) -> None:
-        self._write, self._is_exact, self._mode_of = write, is_exact, mode_of
+        self._write, self._is_exact, self._mode_of, self._owner_of = write, is_exact, mode_of, owner_of
         self._folders = {PurePosixPath("/")}
         self._inodes: dict[object, int] = {}
 
@@ -81,7 +82,9 @@ class CpioWriter:
         if (size := status.st_size if is_file else len(target)) > FILE_BYTES_MAX:
             raise InvalidParameter(f"{path} has more than 4 GiB, which is too much for a guest")
         user, group, time = (
-            (status.st_uid, status.st_gid, int(status.st_mtime)) if self._is_exact else (0, 0, TIME)
+            (status.st_uid, status.st_gid, int(status.st_mtime))
+            if self._is_exact
+            else (*self._owner_of(status), TIME)
         )
         mode = self._mode_of(status.st_mode)
         self._write_header(name, (inode, mode, user, group, links, time, size), status.st_rdev)

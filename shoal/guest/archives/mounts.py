@@ -1,6 +1,7 @@
 """Packs the files that containers mount into an archive for the guest kernel.
 
 The files get fixed paths and owners, so a run does not depend on their paths and owners on the real machine.
+They belong to root, unless another user of a container owns them.
 """
 
 from __future__ import annotations
@@ -19,9 +20,11 @@ from shoal.guest.archives.cpio import CpioWriter, walk_sorted
 from shoal.guest.dates import certificate_validity_dates
 from shoal.guest.inputs import RunInputHash
 from shoal.guest.kernel.build import CACHE
-from shoal.node.containers.host_paths import is_emulated_host_path
+from shoal.node.edge.keeper import user_ids
+from shoal.node.edge.keeper.source_paths import kind_of
 from shoal.node.edge.oci.bind_sources import BindMountChecker
 from shoal.node.model.mount import MountPoint
+from shoal.scenario.compose.binds import is_path_of_machine
 from shoal.scenario.results.guest_run import WORLD
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.programs import all_programs
@@ -34,14 +37,24 @@ LEFT_OUT = (".git", "__pycache__", ".pytest_cache", ".mypy_cache", ".ruff_cache"
 SIGNS = {".html": PAGE, ".xml": f"({WORLD}, seed ".encode(), ".pcapng": b"shoal capture"}
 """By file suffix, the bytes near the start of a file that identify a report or capture by Shoal."""
 KEPT = ("verdict.json", "verdict.txt", "events.log")
-OF_THE_KERNEL = ("proc", "sys", "dev")
+
+
+class ClosedPath(Unsupported):
+    """This process may not read a mounted path."""
+
+    def __init__(self, path: Path) -> None:
+        super().__init__(path)
+        self.path = path
+
+    def __str__(self) -> str:
+        return f"{self.path} cannot be copied into the guest: Permission denied"
 
 
 def mounted_paths(scenario: Scenario, model: Mapping[str, Any]) -> list[Path]:
     """Return the paths of this machine that containers mount, in order of use. Raises InvalidParameter."""
     sources = [program.files for _, program in all_programs(scenario) if program.files]
     sources += [mount[key] for mount, key in _mount_source_fields(model)]
-    paths = [Path(source) for source in dict.fromkeys(sources) if _is_copied_into_guest(source)]
+    paths = [Path(source) for source in dict.fromkeys(sources) if is_path_of_machine(source)]
     BindMountChecker(CACHE, Path.home()).check_source_paths_blocking(
         [MountPoint(type="bind", source=str(path), destination="/") for path in paths if os.path.exists(path)]
     )
@@ -61,12 +74,6 @@ def _mount_source_fields(model: Mapping[str, Any]) -> Iterator[tuple[dict[str, s
         options = volume.get("driver_opts", {})
         if "bind" in options.get("o", "") and "device" in options:
             yield options, "device"
-
-
-def _is_copied_into_guest(source: str) -> bool:
-    if not os.path.isabs(source) or is_emulated_host_path(os.path.normpath(source)):
-        return False
-    return source.startswith("/dev/shm/") or Path(source).parts[1] not in OF_THE_KERNEL  # noqa: S108
 
 
 def is_generated_output(left_out: Collection[Path], path: Path) -> bool:
@@ -97,6 +104,12 @@ def _normalize_mode(mode: int) -> int:
     return mode & ~stat.S_IWGRP if stat.S_IMODE(mode) in (0o664, 0o775) else mode
 
 
+def _id_in_guest(real: int, ids: user_ids.Map) -> int:
+    """Return the id that containers in the guest see as containers here see ``real``; else that of root."""
+    inside = next((first + real - start for first, start, count in ids if 0 <= real - start < count), 0)
+    return user_ids.FIRST_ID + inside - 1 if inside else 0
+
+
 @dataclass(slots=True)
 class MountedFilesSummary:
     """A summary of the mounted files in an archive.
@@ -121,6 +134,7 @@ class GuestMountMapper:
         self._real = {path: Path(os.path.realpath(path)) for path in paths}
         distinct = dict.fromkeys(self._real.values())
         self._outermost = [path for path in distinct if distinct.keys().isdisjoint(path.parents)]
+        self._ids = user_ids.find()
 
     def guest_path_of(self, source: str) -> str:
         """Return the path in the guest for the source of a mount."""
@@ -148,11 +162,17 @@ class GuestMountMapper:
             contents.deadlines |= certificate_validity_dates(data)
             output(data)
 
-        writer = CpioWriter(write) if keeps_modes else CpioWriter(write, mode_of=_normalize_mode)
+        writer = CpioWriter(
+            write,
+            mode_of=(lambda mode: mode) if keeps_modes else _normalize_mode,
+            owner_of=self._owner_in_guest,
+        )
         writer.add_entry_from_memory(PLACE, stat.S_IFDIR | 0o755)
         # A path that is mounted by itself is copied even if the folder around it leaves it out.
-        for top in filter(os.path.exists, dict.fromkeys((*self._outermost, *self._real.values()))):
+        for top in dict.fromkeys((*self._outermost, *self._real.values())):
             try:
+                if kind_of(top) == "missing":
+                    continue
                 for path in walk_sorted(top, partial(is_generated_output, left_out)):
                     if path in contents.files:
                         continue
@@ -167,11 +187,16 @@ class GuestMountMapper:
                     contents.files[path] = RunInputHash(
                         "project", ascii(place), digest.hexdigest(), _describe_path(path)
                     )
+            except PermissionError as error:
+                raise ClosedPath(Path(error.filename)) from None
             except OSError as error:
                 reason = f"{error.filename} cannot be copied into the guest: {error.strerror}"
                 raise Unsupported(reason) from None
         writer.close()
         return contents
+
+    def _owner_in_guest(self, status: os.stat_result) -> tuple[int, int]:
+        return _id_in_guest(status.st_uid, self._ids.users), _id_in_guest(status.st_gid, self._ids.groups)
 
     def _guest_path(self, real: Path) -> str:
         top = next(top for top in self._outermost if real.is_relative_to(top))

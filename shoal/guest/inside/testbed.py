@@ -78,6 +78,7 @@ class GuestTestbed(LiveTestbed):
     """
 
     avoids_polling = True
+    mounts_real_files = False
     load = staticmethod(lambda: 0.0)  # runnable threads cost the guest no time
 
     def __init__(self, name: str, *, observes: bool, times_output: bool, follows: bool = True) -> None:

@@ -13,6 +13,7 @@ from shoal.node.errors import NodeError
 from shoal.node.model.network import NetworkSpec, Subnet
 from shoal.node.networks.validate_network import validate_network
 from shoal.scenario.compose import deploy
+from shoal.scenario.compose.binds import binds_of, binds_of_data_folders
 from shoal.scenario.compose.names import CLIENT, link_aliases, run_name
 from shoal.scenario.compose.networks import (
     UNUSABLE_ADDRESSES,
@@ -112,6 +113,13 @@ def _colocation_problems(project: ComposeProjectOnHosts) -> Iterator[str]:
             # Links on the default bridge are only lost on several hosts, which a note says.
             if key != "links" and project.are_on_different_hosts((name, other)):
                 yield f"{name} names {other} in {key}: put them on one host"
+    for data in binds_of_data_folders(project):
+        sharing = dict.fromkeys(
+            bind.service for bind in binds_of(project) if bind.source.is_relative_to(data.source)
+        )
+        if project.are_on_different_hosts(sharing):
+            users = " and ".join(sharing)
+            yield f"{users} share {data.source}, which `data` makes a host's disk: put them on one host"
     watched = data_folders.data_folder_volumes(project.services_in_dependency_order, project.data)
     for volume in project.shared_volumes():
         if volume in watched:

@@ -27,7 +27,7 @@ def _containers(scenario: model.Scenario) -> Iterator[tuple[Key, str, ScenarioCo
 
 def has_data_folders(scenario: model.Scenario) -> bool:
     """Return whether a scenario names a data folder."""
-    return bool(scenario.data) or any(container.data for _, _, container in _containers(scenario))
+    return any(scenario.data.values()) or any(container.data for _, _, container in _containers(scenario))
 
 
 def data_folder_problems(scenario: model.Scenario) -> Iterator[tuple[Key, str]]:
@@ -83,13 +83,16 @@ def service_data_folder_problems(
 ) -> Iterator[tuple[Key, str]]:
     """Validate a scenario's `data` key against its Compose services, and yield (path, message) per error.
 
-    Each service must exist, and only a volume may be mounted at a data folder.
+    Each service must exist, and only a volume or a bind mount may be at a data folder.
     """
     for name, folders in data.items():
         if name not in services:
             yield ("data", name), f'there is no service "{name}": the project has {", ".join(services)}'
         for mount in services.get(name, {}).get("volumes", ()):
-            if _mount_target(mount) in normalize_folder_paths(folders) and mount["type"] != "volume":
+            if _mount_target(mount) in normalize_folder_paths(folders) and mount["type"] not in (
+                "volume",
+                "bind",
+            ):
                 what = f"{name} has a {mount['type']} mount at {mount['target']}"
                 yield ("data", name), f"{what}, which cannot be watched: mount a named volume there"
 

@@ -12,10 +12,12 @@ import warnings
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 from shoal.cluster.live import compose_binary
 from shoal.cluster.testbed.compose import secrets
 from shoal.cluster.testbed.compose.idle import idle_definition
+from shoal.cluster.testbed.compose.private_copies import PrivateCopies
 from shoal.cluster.testbed.compose.readiness import ProjectStartFailed, wait_for_container
 from shoal.cluster.testbed.compose.refusals import describe_unsupported_keys
 from shoal.cluster.testbed.compose.removal import remove_project
@@ -37,6 +39,8 @@ from shoal.node.model.network import GATEWAY_BRIDGE
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
 from shoal.node.text import without_terminal_codes
+from shoal.scenario.compose.binds import Bind, binds_of
+from shoal.scenario.compose.databases import holds_database
 from shoal.scenario.compose.host_services import replica_definition_for_host
 from shoal.scenario.compose.idle import ALL_PROFILES
 from shoal.scenario.compose.names import NAME
@@ -201,6 +205,10 @@ class ComposeProjectRunner:
         self._volumes: dict[str, dict[str, Any]] = {}
         """The section `volumes` of the file for each host."""
         self._used: list[str] = []
+        self.notes: list[str] = []
+        """For the result: which of the user's folders are copied, and which are real."""
+        self.copy_notes: list[str] = []
+        """Those of the notes that are about copies."""
         testbed.project = NAME
 
     def _compose_file_for(self, node: str, services: Mapping[str, Any] | None = None) -> str:
@@ -216,17 +224,8 @@ class ComposeProjectRunner:
         project = self.project
         for warning in project.compatibility_warnings():
             self._warn(warning)
-        dockerfiles = read_dockerfiles(project)
         try:
-            self._volumes = await volumes_by_host(project, self._testbed, self._warn)
-            for node in self._volumes:
-                await self._reject_existing_volumes(node)
-                await self._warn_if_subnets_overlap_gwbridge(node)
-                if self._builds:
-                    for name in project.services_to_build_on_host(node, dockerfiles):
-                        self._log(f"Building {name} on {node}")
-                        await self._run_compose(node, "build", name)
-                self._used.append(node)
+            await self._prepare_hosts()
             for name, service in project.services_in_dependency_order.items():
                 for other, how in service.get("depends_on", {}).items():
                     if (
@@ -244,6 +243,57 @@ class ComposeProjectRunner:
             if troubles := self._testbed.crash_logs.troubles:  # the project may be right
                 raise Unsupported(next(iter(troubles))) from None
             raise
+
+    async def _prepare_hosts(self) -> None:
+        """Build the images, and then make the private copies, because an image tells what is a database."""
+        testbed, dockerfiles = self._testbed, read_dockerfiles(self.project)
+        self._volumes = await volumes_by_host(self.project, testbed, self._warn)
+        for node in self._volumes:
+            await self._warn_if_subnets_overlap_gwbridge(node)
+            for name in self.project.services_to_build_on_host(node, dockerfiles) if self._builds else ():
+                self._log(f"Building {name} on {node}")
+                await self._run_compose(node, "build", name)
+        databases = await self._find_database_binds() if testbed.mounts_real_files else []
+        copies = PrivateCopies(self.project, databases, testbed)
+        self.project, self._file = copies.project, copies.project.compose_file_for_hosts()
+        self._volumes = await volumes_by_host(self.project, testbed, lambda _: None)  # it has warned above
+        for node, volumes in self._volumes.items():
+            await self._reject_existing_volumes(node)
+            self._used.append(node)
+            await copies.fill_volumes(node, volumes)
+        if testbed.mounts_real_files:
+            self.copy_notes = [*copies.describe_copies()]
+            self.notes = [*self.copy_notes, *copies.describe_real_mounts()]
+        for note in self.notes:
+            self._log(f"note: {note}")
+
+    async def _find_database_binds(self) -> list[Bind]:
+        """Return the binds of databases and brokers. `data: {db: []}` declares that a service has none."""
+        project = self.project
+        return [
+            bind
+            for bind in binds_of(project)
+            if bind.is_writable
+            and project.data.get(bind.service) != ()
+            and holds_database(
+                bind, project.model["services"][bind.service], await self._image_config(bind.service)
+            )
+        ]
+
+    async def _image_config(self, service: str) -> Mapping[str, Any]:
+        """Return the `Config` of a service's image, which is pulled if its host lacks it."""
+        node, path = (
+            self.project.node_of(service),
+            f"/images/{quote(self._file['services'][service]['image'])}/json",
+        )
+        if (answer := await self._testbed.request(node, "GET", path)).code == 404:
+            await self._run_compose(node, "pull", service)
+            answer = await self._testbed.request(node, "GET", path)
+        if not ok(answer):
+            raise ProjectStartFailed(
+                f"{service} has no image: {error_message(answer)}", request_failure(answer)
+            )
+        return json.loads(answer.text)["Config"] or {}
 
     async def _reject_substituted_image(self, docker: DockerClient, name: str, node: str) -> None:
         """Check that a container runs the image that its Compose file asks for.

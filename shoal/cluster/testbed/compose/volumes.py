@@ -32,7 +32,8 @@ async def volumes_by_host(
             warn(f"no host has the external volume {volume['name']}, so this run uses an empty one")
             volume, holders = empty, hosts
         by_host = dict.fromkeys(hosts, volume)
-        if key in shared_keys:
+        # Only a private copy gets here on several machines, each of which has its own original.
+        if key in shared_keys and testbed.hosts[holders[0]].connections is None:
             original, link = shared_volume_definitions(
                 key, volume, testbed.configs[holders[0]].directory.resolve() / "volumes"
             )

@@ -1,0 +1,141 @@
+"""Lists the paths of the user's machine that a Compose project mounts, and replaces some by volumes."""
+
+from __future__ import annotations
+
+import os
+import posixpath
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+from typing import Any
+
+from shoal.node.containers.host_paths import is_emulated_host_path
+from shoal.node.model.access import is_path_in_folders
+from shoal.node.model.mount import DATA_LABEL, SHARED_MEMORY
+from shoal.scenario.compose.names import Model
+from shoal.scenario.compose.placed import ComposeProjectOnHosts
+from shoal.scenario.schema.containers import normalize_folder_paths
+
+
+@dataclass(frozen=True, slots=True)
+class Bind:
+    """A service's mount of a path of the machine: a bind mount, or a volume with the option `bind`."""
+
+    service: str
+    source: Path
+    """Without symlinks, so that two names of one folder are equal."""
+    target: str
+    is_writable: bool
+
+
+@dataclass(frozen=True, slots=True)
+class PrivateCopy:
+    """A volume of the run that takes the place of a path of the machine."""
+
+    key: str
+    """The volume's key in the Compose file."""
+    source: Path
+    root: Path
+    """The folder that the volume's root corresponds to: ``source``, or its parent if that is a file."""
+
+
+def is_path_of_machine(source: str) -> bool:
+    """Return whether a mount's source means files of the user, and not of a kernel or an emulated host."""
+    path = os.path.normpath(source)
+    if not os.path.isabs(path) or is_emulated_host_path(path):
+        return False
+    return is_path_in_folders(path, SHARED_MEMORY) or not is_path_in_folders(path, "/proc", "/sys", "/dev")
+
+
+def binds_of(project: ComposeProjectOnHosts) -> list[Bind]:
+    """Return the binds of all services that start, including those that `volumes_from` passes on."""
+    binds: list[Bind] = []
+    for name, service in project.services_in_dependency_order.items():
+        if not project.hosts_of(name):
+            continue
+        for other, _, mode in (entry.partition(":") for entry in service.get("volumes_from", ())):
+            binds += [
+                Bind(name, bind.source, bind.target, bind.is_writable and mode != "ro")
+                for bind in binds
+                if bind.service == other
+            ]
+        for mount in service.get("volumes", ()):
+            if source := _source_of(project.model, mount):
+                binds.append(
+                    Bind(name, source, posixpath.normpath(mount["target"]), not mount.get("read_only"))
+                )
+    return binds
+
+
+def binds_of_data_folders(project: ComposeProjectOnHosts) -> Iterator[Bind]:
+    """Yield the binds that are declared as data: by the scenario's `data`, or by their service's label."""
+    for bind in binds_of(project):
+        label = project.model["services"][bind.service].get("labels", {}).get(DATA_LABEL, "")
+        folders = normalize_folder_paths(project.data.get(bind.service, (*filter(None, label.split(":")),)))
+        if bind.target in folders or (bind.is_writable and is_path_in_folders(bind.target, *folders)):
+            yield bind
+
+
+def plan_copies(binds: Iterable[Bind]) -> list[PrivateCopy]:
+    """Return a copy for each source of these binds that does not lie in another one."""
+    sources = dict.fromkeys(bind.source for bind in binds)
+    outermost = (source for source in sources if sources.keys().isdisjoint(source.parents))
+    return [
+        PrivateCopy(f"shoal-copy-{number}", source, source.parent if os.path.isfile(source) else source)
+        for number, source in enumerate(outermost, start=1)
+    ]
+
+
+def with_copy(model: Model, copy: PrivateCopy, *, covers: bool) -> Model:
+    """Return a project in which each mount of a path, or of a part of it, leads to its copy.
+
+    With ``covers``, the copy also hides the original from services that mount a folder around it.
+    """
+    services = dict(model["services"])
+    for name, service in model["services"].items():
+        if mounts := service.get("volumes"):
+            redirected = [_redirect(model, mount, copy) for mount in mounts]
+            covering = _covering_mounts(model, mounts, copy) if covers else ()
+            services[name] = {**service, "volumes": [*redirected, *covering]}
+    return {**model, "services": services, "volumes": {**model.get("volumes", {}), copy.key: {}}}
+
+
+def _source_of(model: Model, mount: Mapping[str, Any]) -> Path | None:
+    source = mount.get("source", "") if mount["type"] == "bind" else ""
+    if mount["type"] == "volume":
+        options = model.get("volumes", {}).get(mount.get("source"), {}).get("driver_opts", {})
+        if "bind" in options.get("o", "").split(","):
+            source = os.path.join(options.get("device", ""), mount.get("volume", {}).get("subpath", ""))
+    if not is_path_of_machine(source) or is_path_in_folders(source, SHARED_MEMORY):  # each host has its own
+        return None
+    return Path(os.path.realpath(source.replace("$$", "$")))
+
+
+def _redirect(model: Model, mount: Mapping[str, Any], copy: PrivateCopy) -> Mapping[str, Any]:
+    source = _source_of(model, mount)
+    return _mount_of_copy(mount, copy, source) if source and source.is_relative_to(copy.source) else mount
+
+
+def _covering_mounts(
+    model: Model, mounts: list[Mapping[str, Any]], copy: PrivateCopy
+) -> Iterator[Mapping[str, Any]]:
+    targets = {PurePosixPath(mount["target"]): mount for mount in mounts}
+    for top, mount in targets.items():
+        if (source := _source_of(model, mount)) and source in copy.source.parents:
+            target = top / _escape(copy.source.relative_to(source))
+            is_visible = next(path for path in (target, *target.parents) if path in targets) == top
+            if is_visible:
+                yield _mount_of_copy({**mount, "target": str(target)}, copy, copy.source)
+
+
+def _mount_of_copy(mount: Mapping[str, Any], copy: PrivateCopy, source: Path) -> Mapping[str, Any]:
+    # An empty bind mount does not get the image's files, but an empty volume does.
+    options = {"nocopy": mount["type"] == "bind" or mount.get("volume", {}).get("nocopy", False)}
+    if source != copy.root:
+        options["subpath"] = _escape(source.relative_to(copy.root))
+    kept = {key: mount[key] for key in ("target", "read_only") if key in mount}
+    return {"type": "volume", "source": copy.key, "volume": options, **kept}
+
+
+def _escape(path: Path) -> str:
+    return str(path).replace("$", "$$")
