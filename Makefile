@@ -1,7 +1,7 @@
 # The commands for this project. Each one first creates or updates .venv, so you do not have to install anything.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all quick coverage docs samples bench differential fresh stock compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
+.PHONY: help demo test test-all test-rootless quick coverage docs samples bench differential fresh stock compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
 MAKEFLAGS += --no-print-directory
 
 # No container of a test or benchmark reaches the internet.
@@ -43,6 +43,11 @@ else
 	else echo "Left out, because only root can start real Docker engines: make differential compose-test"; fi; \
 	exit $$failed
 endif
+
+ROOTLESS_TESTS := tests/e2e/test_try*.py tests/e2e/test_private_copies.py tests/shoal/guest tests/e2e/test_gallery.py
+test-rootless: PYTEST = sh tests/tools/rootless.sh "$(AS)" $(PYTHON_HERE) -m pytest -p no:cacheprovider $(ARGS)
+test-rootless: dev ## run the long tests of `shoal try`, the guest kernel and the gallery without root; root names a user: make test-rootless AS=alice
+	@$(call in_two_phases,$(or $(ONLY),$(ROOTLESS_TESTS)))
 
 quick: dev ## run the quick tests, in about two minutes
 	@$(PYTHON_HERE) -m pytest $(SIDE_BY_SIDE) 2 -m "not (slow or long or alone)" --ignore tests/checks $(ARGS)
