@@ -23,7 +23,7 @@ SHARED_MODULES = {
 """The subcommands that share a module. Any other subcommand is ``command`` in the module named after it."""
 KEYWORDS = {"try": "try_project"}
 """The modules of subcommands whose names Python reserves."""
-OTHER_WORDS = {"start": "up", "stop": "down", "list": "status", "ls": "status", "nodes": "status"}
+OTHER_WORDS = {"start": "up", "delete": "down", "list": "status", "ls": "status", "nodes": "status"}
 """Names that other tools use for a subcommand, to suggest ours in the error message."""
 
 

@@ -36,7 +36,9 @@ def node_statuses(entries: Sequence[NodeEntry]) -> dict[str, dict[str, Any]]:
 
 async def _query_statuses(entries: Sequence[NodeEntry]) -> dict[str, NodeStatus | None]:
     async def query_node(entry: NodeEntry) -> NodeStatus | None:
-        if entry.state == "silent":  # another node may have its address now
+        if entry.state == "silent" or not (
+            entry.is_remote or entry.is_alive
+        ):  # another node may have its address now
             return None
         try:
             async with connect_node(entry.config, TIMEOUT_S) as client:

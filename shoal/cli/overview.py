@@ -6,7 +6,7 @@ SUMMARY = "Run a swarm of emulated Docker hosts, joined by a real overlay networ
 EXAMPLES = (
     "shoal up -d                      run a cluster of three hosts",
     'eval "$(shoal env node-1)"       send docker commands to node-1',
-    "shoal down                       stop the cluster",
+    "shoal stop                       stop the cluster, and keep it",
     "shoal try -- pytest tests/       find out what breaks ./compose.yaml",
     "shoal lab list                   take or teach a course",
 )
@@ -14,10 +14,11 @@ SECTIONS = {
     "Get started": {
         "demo": "Take the guided tour.",
         "try": "Find out which faults break a Compose project.",
-        "up": "Start a cluster of emulated Docker hosts.",
+        "up": "Start or resume a cluster of emulated Docker hosts.",
         "env": "Print the variables that point the docker command at a node.",
         "status": "Show the nodes of a cluster.",
-        "down": "Stop a cluster and delete its files.",
+        "stop": "Stop a cluster and keep its data.",
+        "down": "Stop a cluster and delete it, with its volumes.",
     },
     "Test with scenarios and workloads": {
         "sim": "Play a scenario on virtual time.",

@@ -53,9 +53,19 @@ def reserve_address_block(
     if wanted is None:
         raise ClusterError(
             f"all {BLOCKS_MAX} address blocks are in use: "
-            f'"{suggested_command("down --all")}" stops your clusters'
+            f'"{suggested_command("down --all")}" deletes your clusters'
         )
     raise ClusterError(f"another cluster uses the addresses 127.0.{wanted}.0/24: choose another --block")
+
+
+def reserve_stored_block(block: int) -> LoopbackSubnetReservation:
+    """Reserve the addresses of a cluster that resumes. Raises ClusterError."""
+    if (held := _try_lock_loopback_subnet(block)) is None:
+        raise ClusterError(
+            f"a cluster of another user or SHOAL_HOME now uses its addresses 127.0.{block}.0/24: "
+            "stop that cluster first"
+        )
+    return LoopbackSubnetReservation(block, held)
 
 
 def preferred_block(name: str) -> int:

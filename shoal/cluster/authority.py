@@ -22,6 +22,7 @@ from shoal.advice.suggestions import suggested_certs_command
 from shoal.cluster.layout import etcd_address
 from shoal.cluster.record import AUTHORITY, BENCH, METRICS_PASSWORD, Cluster, ClusterError, etcd_member_name
 from shoal.kvstore.etcd_connection import SERVER_NAME
+from shoal.machine import durable_files
 from shoal.node.config import AUTHORITIES, AUTHORITY_KEY, CERTIFICATE, KEY
 from shoal.node.edge.tls import x509
 from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, DAY_S, CertificateSubject
@@ -132,7 +133,7 @@ def write_private_files(place: Path, files: dict[str, bytes]) -> None:
 
 
 def create_credentials(cluster: Cluster, now: float) -> None:
-    """Create a new cluster's TLS certificates, and the password that protects its metrics endpoints.
+    """Create the TLS certificates that a cluster lacks, and the password of its metrics endpoints.
 
     Each node, each etcd member and the `shoal` command gets a certificate, which is valid for as long as the
     cluster's certificate authority. Raises ClusterError.
@@ -140,17 +141,27 @@ def create_credentials(cluster: Cluster, now: float) -> None:
     now -= CLOCK_BACK_S
     directory = cluster.certificate_directory
     assert directory is not None, "an insecure cluster has no certificates"
-    write_private_files(cluster.directory, {METRICS_PASSWORD: secrets.token_urlsafe().encode()})
-    create_certificate_authority(directory, f"shoal {cluster.name}", now)
-    subjects = [CertificateSubject(BENCH, "client")]
-    for entry in cluster.nodes:
-        config = entry.config
-        part = "manager" if config.role == "manager" else "worker"
-        subjects.append(CertificateSubject(config.name, part, (), (config.underlay_address,)))  # type: ignore[arg-type]
-    if cluster.swarm:
-        for number in range(1, cluster.etcd_members + 1):
+    subjects = []
+    if not (directory / AUTHORITY).exists():
+        write_private_files(cluster.directory, {METRICS_PASSWORD: secrets.token_urlsafe().encode()})
+        create_certificate_authority(directory, f"shoal {cluster.name}", now)
+        subjects.append(CertificateSubject(BENCH, "client"))
+        for number in range(1, cluster.etcd_members + 1) if cluster.swarm else ():
             # Members also check the source address of a call, which is 127.0.0.1 on loopback.
             addresses = tuple(dict.fromkeys((etcd_address(cluster.block, number), "127.0.0.1")))
             subjects.append(CertificateSubject(etcd_member_name(number), "store", (SERVER_NAME,), addresses))
+    for config in (entry.config for entry in cluster.nodes):
+        # Until a node has started, a crash may have left only a part of its certificate.
+        if not (config.directory.exists() and (directory / config.name).exists()):
+            part = "manager" if config.role == "manager" else "worker"
+            subjects.append(CertificateSubject(config.name, part, (), (config.underlay_address,)))  # type: ignore[arg-type]
     for subject in subjects:
-        issue_certificate(directory, subject, now, AUTHORITY_DAYS)
+        issue_certificate(directory, subject, now, AUTHORITY_DAYS, replace=True)
+
+
+def sync_credentials(cluster: Cluster) -> None:
+    """Wait until the disk has the credentials of a cluster that is to be kept. Raises OSError."""
+    directory = cluster.certificate_directory
+    if directory is not None and not cluster.is_temporary:
+        password = cluster.directory / METRICS_PASSWORD
+        durable_files.sync(*directory.rglob("*"), directory, password, cluster.directory)

@@ -10,6 +10,8 @@ from shoal.cluster.record import ClusterError
 
 COMMAND_BYTES_MAX = 4096
 WAIT_S_MAX = 3600.0
+GRACE_S_MAX = 60.0
+"""The longest time that a container gets to exit when its cluster stops."""
 
 
 class Command(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -19,7 +21,7 @@ class Command(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """
 
     command: Literal[
-        "restart", "stop",
+        "restart", "stop", "add-nodes",
         "lose-store-member", "restore-store-members", "start-swarm-store", "remove-swarm-store",  # live
         "kill", "pause", "resume", "wait", "save", "rewind",  # simulated
     ]  # fmt: skip
@@ -27,6 +29,9 @@ class Command(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     member: int = 0
     duration_s: float = 0.0
     """How long the etcd member stays down."""
+    nodes: int = 0
+    """How many nodes the cluster is to have."""
+    managers: int = 0
     store: str = ""
     seconds: Annotated[float, msgspec.Meta(ge=0, le=WAIT_S_MAX)] = 0.0
     """How long to wait."""

@@ -8,6 +8,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from shoal.advice.suggestions import DEFAULT_CLUSTER, suggested_command
 from shoal.cluster.processes import describe_port_owner, port_bind_error
 from shoal.cluster.record import (
@@ -30,6 +32,9 @@ from shoal.scenario.files.node_settings import permitted_settings
 
 ETCD_MEMBERS = (1, 3, 5)
 """Allowed etcd cluster sizes. An even size tolerates no more failures than the odd one below it."""
+
+FIRST_SWARM_STORE = 201
+"""The last octet of the first store of `docker swarm init`. Nodes use lower octets, etcd members higher."""
 
 FROM_ENVIRONMENT = ("internet", "registry_mirror", "insecure_registries", "layer_store")
 """Per-machine settings: environment variables such as SHOAL_NODE_INTERNET set them for all clusters."""
@@ -114,11 +119,55 @@ def build_cluster_record(options: ClusterOptions, block: int) -> Cluster:
         nodes=build_node_entries(options, block),
         tls=not options.insecure,
         etcd_members=options.etcd_members,
+        code="" if options.temporary else None,
         own_broker=options.broker is None
         and (not options.insecure or port_bind_error(etcd_address(block), MQTT_PORT) is None),
     )
-    check_ports_free(cluster)
+    check_ports_free(cluster, f", or choose other addresses with --block {(block + 1) % BLOCKS_MAX}")
     return cluster
+
+
+def add_node_entries(cluster: Cluster, nodes: int, managers: int) -> None:
+    """Grow a cluster's record to ``nodes`` hosts. New hosts get the settings of the first host.
+
+    A new host is a manager if its number is at most ``managers``. Raises ClusterError.
+    """
+    if nodes <= len(cluster.nodes):
+        return
+    options = ClusterOptions(
+        cluster.name,
+        nodes,
+        managers,
+        cluster.swarm,
+        etcd_members=cluster.etcd_members,
+        insecure=not cluster.tls,
+        broker=cluster.mqtt_broker_address,
+    )
+    for index, planned in enumerate(build_node_entries(options, cluster.block)):
+        if index < len(cluster.nodes):
+            entry = cluster.nodes[index]
+            entry.config = replace(entry.config, neighbors=planned.config.neighbors)
+        else:
+            own_settings = {key: getattr(planned.config, key) for key in PER_NODE_SETTINGS}
+            cluster.nodes.append(NodeEntry(config=replace(cluster.nodes[0].config, **own_settings)))
+
+
+def settings_from_environment() -> dict[str, str]:
+    """Return the per-machine settings that environment variables give."""
+    variables = {key: _variable_of_setting(key) for key in FROM_ENVIRONMENT}
+    return {key: os.environ[name] for key, name in variables.items() if name in os.environ}
+
+
+def _variable_of_setting(key: str) -> str:
+    return f"{ENVIRONMENT_PREFIX}{key.upper()}"
+
+
+def requested_settings(options: ClusterOptions) -> dict[str, str]:
+    """Return the settings of the options, without those that SHOAL_NODE_INTERNET=false overrules."""
+    settings = permitted_settings(options.settings)
+    if options.own_mirror:
+        settings["registry_mirror"] = options.own_mirror
+    return settings
 
 
 def _node_config(options: ClusterOptions, directory: Path, block: int, number: int) -> NodeConfig:
@@ -147,13 +196,8 @@ def _node_config(options: ClusterOptions, directory: Path, block: int, number: i
             "plugin_timeout_s": options.plugin_timeout_s,
             "broker": _broker_address(options, directory, block),
         }
-        variables = {key: f"{ENVIRONMENT_PREFIX}{key.upper()}" for key in FROM_ENVIRONMENT}
-        preset = {key: os.environ[name] for key, name in variables.items() if name in os.environ}
-        config = config.with_overrides(preset, lambda key: variables.get(key, key))
-        settings = permitted_settings(options.settings)
-        if options.own_mirror:
-            settings["registry_mirror"] = options.own_mirror
-        return config.with_overrides(chosen, OPTIONS.__getitem__).with_overrides(settings)
+        config = config.with_overrides(settings_from_environment(), _variable_of_setting)
+        return config.with_overrides(chosen, OPTIONS.__getitem__).with_overrides(requested_settings(options))
     except ConfigError as error:
         raise ClusterError(str(error)) from None
 
@@ -200,33 +244,47 @@ def etcd_address(block: int, member: int = 1) -> str:
     return f"127.0.{block}.{1 if member == 1 else 249 + member}"
 
 
-def check_ports_free(cluster: Cluster) -> None:
+def etcd_directory(cluster: Cluster, member: int) -> Path:
+    """Return the directory with the data and the log of an etcd member."""
+    return cluster.directory / ("etcd" if member == 1 else f"etcd-{member}")
+
+
+def swarm_store_directory(cluster: Cluster, endpoint: str) -> Path:
+    """Return the directory of the store of `docker swarm init` that listens at this host:port."""
+    last_octet = int(endpoint.partition(":")[0].rpartition(".")[2])
+    return cluster.directory / f"swarm-{last_octet - FIRST_SWARM_STORE + 1}"
+
+
+def check_ports_free(cluster: Cluster, other_remedy: str = "") -> None:
     """Check that all ports are free. Raises ClusterError, which names the first that is not."""
     if cluster.swarm:
         for number in range(1, cluster.etcd_members + 1):
             for port in (ETCD_CLIENT_PORT, ETCD_PEER_PORT):
-                _check_port_free(etcd_address(cluster.block, number), port, "tcp", "etcd")
+                _check_port_free(etcd_address(cluster.block, number), port, "tcp", "etcd", other_remedy)
     for entry in cluster.nodes:
-        config = entry.config
-        if config.metrics_port:
-            _check_port_free(config.underlay_address, config.metrics_port, "tcp", f"{config.name}'s metrics")
-        _check_port_free(config.underlay_address, config.control_port, "tcp", f"{config.name}'s gRPC")
-        if config.authority is not None:
-            _check_port_free(
-                config.underlay_address, config.join_port, "tcp", f"{config.name}'s port for new nodes"
-            )
-        _check_port_free(config.underlay_address, config.data_port, "udp", f"{config.name}'s VXLAN")
-        _check_port_free(config.underlay_address, config.cable_port, "udp", f"{config.name}'s LAN")
+        check_node_ports_free(entry.config, other_remedy)
 
 
-def _check_port_free(address: str, port: int, kind: str, purpose: str) -> None:
+def check_node_ports_free(config: NodeConfig, other_remedy: str = "") -> None:
+    """Check that the ports of one node are free. Raises ClusterError."""
+    for port, kind, purpose in (
+        (config.metrics_port, "tcp", "metrics"),
+        (config.control_port, "tcp", "gRPC"),
+        (config.join_port if config.authority else 0, "tcp", "port for new nodes"),
+        (config.data_port, "udp", "VXLAN"),
+        (config.cable_port, "udp", "LAN"),
+    ):
+        if port:
+            _check_port_free(config.underlay_address, port, kind, f"{config.name}'s {purpose}", other_remedy)
+
+
+def _check_port_free(address: str, port: int, kind: str, purpose: str, other_remedy: str) -> None:
     if (error := port_bind_error(address, port, kind)) is None:
         return
     if error.errno == errno.EADDRINUSE:
-        other = (int(address.split(".")[2]) + 1) % BLOCKS_MAX
         raise ClusterError(
             f"{address} port {port}/{kind} ({purpose}) is in use{describe_port_owner(address, port, kind)}: "
-            f"stop this program, or choose other addresses with --block {other}"
+            f"stop this program{other_remedy}"
         )
     raise ClusterError(
         f"{address} port {port}/{kind} ({purpose}) cannot be used: {error.strerror}. "

@@ -1,75 +1,107 @@
-"""Starts and stops clusters, and their nodes."""
+"""Creates, stops, resumes and deletes clusters, and operates their nodes.
+
+A cluster lasts until its owner deletes it. Only a temporary cluster, and a new cluster whose first start has
+failed, are deleted without being asked for.
+"""
 
 from __future__ import annotations
 
 import os
-import select
-import shutil
-import signal
-import ssl
-import subprocess
-import sys
-from collections.abc import Callable
-from contextlib import closing, suppress
-from pathlib import Path
+from collections.abc import Collection, Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
 from typing import Literal
 
 from shoal.advice.suggestions import suggested_command
-from shoal.cluster.address_blocks import reserve_address_block
+from shoal.cluster import stored_data, stored_options
+from shoal.cluster.address_blocks import reserve_address_block, reserve_stored_block
 from shoal.cluster.deletion import delete_cluster_directory
-from shoal.cluster.layout import ClusterOptions, build_cluster_record
-from shoal.cluster.ownership import is_cluster_directory_locked
+from shoal.cluster.layout import ClusterOptions, build_cluster_record, check_node_ports_free, check_ports_free
+from shoal.cluster.locks import try_command_lock
+from shoal.cluster.ownership import claim_cluster_name
 from shoal.cluster.processes import (
-    MARKER,
-    ProcessIdentity,
-    find_cluster_processes,
-    identify_process,
     ignore_interrupts,
-    is_process_alive,
-    is_process_busy,
-    send_signal,
-    wait_for_exit,
 )
 from shoal.cluster.record import (
     Cluster,
     ClusterError,
-    ClusterFromNewerVersion,
-    ClusterTimedOut,
     cluster_directory_path,
-    disk_full_message,
+    cluster_names,
     load,
     require_running_cluster,
+    stopped_advice,
 )
 from shoal.cluster.supervisor_client import check_restartable as check_restartable
-from shoal.cluster.supervisor_client import check_started, log_tail
+from shoal.cluster.supervisor_client import check_started
 from shoal.cluster.supervisor_client import send_supervisor_command as send_supervisor_command
-from shoal.machine import timeouts
+from shoal.cluster.supervisor_process import Progress as Progress
+from shoal.cluster.supervisor_process import end_processes, start_supervisor
+from shoal.machine import durable_files
 
-STOP_TIMEOUT_S = 15.0
-FULL_BYTES = 1 << 20
-"""If a start fails with fewer free bytes than this, a full disk is reported as the cause."""
-
-Progress = Callable[[Cluster], None]
-
-_supervisors: list[subprocess.Popen[bytes]] = []
-"""The supervisors that this process has started, and must reap."""
+LIVE_SUPERVISOR = "shoal.cluster.live.supervisor"
+SIMULATED_SUPERVISOR = "shoal.cluster.simulated.supervisor"
 
 
 def start(options: ClusterOptions, progress: Progress) -> Cluster:
-    """Start a cluster and wait until all nodes are ready. On failure, stop it and raise ClusterError."""
-    remove_dead_cluster(options.name)
-    try:
+    """Create a live cluster, and wait until all nodes are ready. Raises ClusterError."""
+    _delete_abandoned_temporary_clusters()
+    with claim_new_cluster(options.name):
         claimed = reserve_address_block(options.block, name=options.name, last=options.temporary)
         with claimed.held:
             cluster = build_cluster_record(options, claimed.block)
             _download_etcd(cluster)
-            cluster.make_directory()
-            module, owner = "shoal.cluster.live.supervisor", os.getpid() if options.temporary else None
-            return start_supervisor(cluster, module, progress, claimed.held.fileno(), owner=owner)
-    except BaseException:
-        with suppress(OSError):
-            cluster_directory_path(options.name).rmdir()  # the empty one that has reserved a temporary name
-        raise
+            owner = os.getpid() if options.temporary else None
+            return start_supervisor(cluster, LIVE_SUPERVISOR, progress, claimed.held.fileno(), owner=owner)
+
+
+@contextmanager
+def claim_new_cluster(name: str) -> Iterator[None]:
+    """Provide the directory in which the `with` block starts a new cluster, and clean up if the block fails.
+
+    Raises ClusterError if the name belongs to a running or stopped cluster.
+    """
+    record = cluster_directory_path(name) / "cluster.json"
+    while True:
+        with claim_cluster_name(name):
+            check_name_is_free(name)
+            if record.exists():  # of a first start that was killed, or of a temporary cluster
+                _delete_claimed(name)
+                continue
+            try:
+                yield
+            except BaseException:
+                if any(record.parent.glob("cluster.*")):  # the record or its draft: the start has begun
+                    _delete_claimed(name)
+                raise
+            return
+
+
+def check_name_is_free(name: str) -> None:
+    """Raise ClusterError if a new cluster of this name would replace a running cluster, or stored data."""
+    cluster, directory = load(name), cluster_directory_path(name)
+    if cluster is not None and not cluster.is_stopped:
+        raise _already_running(name)
+    if stored_data.find_resumable_cluster(name) is not None:
+        raise ClusterError(
+            f'cluster "{name}" exists, and is stopped: {stopped_advice(name)}. --name starts another cluster'
+        )
+    if cluster is None and stored_data.has_data(directory):
+        raise stored_data.cannot_resume(name, f"{directory}/cluster.json is missing")
+
+
+def _already_running(name: str) -> ClusterError:
+    return ClusterError(
+        f'cluster "{name}" is already running: see "{suggested_command("status", name)}", '
+        f'stop it with "{suggested_command("stop", name)}", or start another one with --name'
+    )
+
+
+def _delete_abandoned_temporary_clusters() -> None:
+    """Delete the clusters of single runs that a crash or a power failure has ended."""
+    for name in cluster_names():
+        # Such a cluster must not prevent a start. `shoal down --all` reports what is wrong with it.
+        with suppress(ClusterError), try_command_lock(cluster_directory_path(name)) as is_locked:
+            if is_locked and (cluster := load(name)) and cluster.is_temporary and cluster.is_stopped:
+                _delete_claimed(name)
 
 
 def _download_etcd(cluster: Cluster) -> None:
@@ -86,113 +118,104 @@ def _download_etcd(cluster: Cluster) -> None:
             etcd_binary.choose_etcd_binary()
 
 
-def remove_dead_cluster(name: str) -> None:
-    """Clean up after a dead cluster of this name. Raises ClusterError if it is still running."""
-    cluster = load(name)
-    if cluster is not None:
-        is_seen = is_process_alive(cluster.supervisor) or any(entry.is_alive for entry in cluster.nodes)
-        if is_seen or cluster.is_remote or is_cluster_directory_locked(cluster.directory):
+def resume(options: ClusterOptions, given: Collection[str], progress: Progress) -> Cluster:
+    """Start a stopped cluster on its data, and wait until all nodes are ready.
+
+    ``given`` names the options that the user has set. On failure, keep the cluster and raise ClusterError.
+    """
+    name = options.name
+    with claim_cluster_name(name):
+        stored = stored_data.find_resumable_cluster(name)
+        if stored is None:
+            check_name_is_free(name)
+            raise ClusterError(f'another command has just deleted cluster "{name}": try again')
+        planned = stored_options.apply_options(stored, options, given)
+        try:
+            stored_data.check_data_opens(stored, cluster_directory_path(name))
+            end_processes(name, is_graceful=False)  # such as an etcd that has outlived a crash
+            return _start_stored(stored, planned, progress)
+        except ClusterError as error:
+            raise stored_data.cannot_resume(name, error) from None
+
+
+def _start_stored(stored: Cluster, planned: Cluster, progress: Progress) -> Cluster:
+    """Start a stopped cluster with the record ``planned``. If that fails, it gets its former record back."""
+    planned.forget_processes()
+    planned.code = None
+    with ExitStack() as reserved:
+        module, held = SIMULATED_SUPERVISOR, []
+        if not planned.is_simulated:
+            reservation = reserved.enter_context(reserve_stored_block(planned.block).held)
+            module, held = LIVE_SUPERVISOR, [reservation.fileno()]
+            check_ports_free(planned)
+            _download_etcd(planned)
+        record = stored.record_path.read_bytes()
+        try:
+            return start_supervisor(planned, module, progress, *held)
+        except ClusterError:
+            # An added node that has started may be in the swarm already, so it must stay in the record.
+            if not any(entry.config.directory.exists() for entry in planned.nodes[len(stored.nodes) :]):
+                durable_files.replace_file(stored.record_path, record)
+            raise
+
+
+def add_nodes(options: ClusterOptions, given: Collection[str]) -> Cluster:
+    """Grow a running cluster to ``options.nodes`` nodes, and wait until they are ready.
+
+    ``given`` names the options that the user has set. Raises ClusterError, also if no node is to be added.
+    """
+    name = options.name
+    with claim_cluster_name(name):
+        running = require_running_cluster(name)
+        count = len(running.nodes)
+        if "nodes" not in given or options.nodes <= count or running.is_remote:
+            raise _already_running(name)
+        planned = stored_options.apply_options(running, options, given)
+        if changed := stored_options.changed_settings(running, planned):
             raise ClusterError(
-                f'cluster "{name}" is already running: see "{suggested_command("status", name)}", '
-                f'stop it with "{suggested_command("down", name)}", or start another one with --name'
+                f'cluster "{name}" is already running, so {", ".join(changed)} cannot change: '
+                f'first stop it with "{suggested_command("stop", name)}"'
             )
-        stop(name)
-
-
-def start_supervisor(
-    cluster: Cluster, module: str, progress: Progress, *held: int, owner: int | None = None
-) -> Cluster:
-    """Start the cluster's supervisor process with `python -m module`, and wait until all nodes are ready.
-
-    The supervisor inherits the file descriptors ``held``. If ``owner`` is a PID, the cluster stops when that
-    process exits.
-    """
-    changes = None
-    try:
-        cluster.save_record()
-        supervisor, changes = _spawn_supervisor(cluster, module, held, owner)
-        _supervisors.append(supervisor)
-        return _wait_ready(cluster.name, identify_process(supervisor.pid), changes, progress)
-    except BaseException as error:
-        is_full = isinstance(error, Exception) and _is_disk_full(cluster.directory)
-        stop(cluster.name)
-        if is_full:
-            raise ClusterError(disk_full_message(cluster.directory.parent)) from None
-        raise
-    finally:
-        if changes is not None:
-            os.close(changes)
-
-
-def _is_disk_full(directory: Path) -> bool:
-    """Return whether the disk that holds ``directory`` has less than 1 MiB free."""
-    try:
-        disk = shutil.disk_usage(directory)
-    except OSError:
-        return False
-    return disk.free < min(FULL_BYTES, disk.total)  # a disk without a size has 0 of both
-
-
-def _spawn_supervisor(
-    cluster: Cluster, module: str, held: tuple[int, ...], owner: int | None
-) -> tuple[subprocess.Popen[bytes], int]:
-    """Start a cluster's supervisor. Return the process, and a pipe that signals changes to cluster.json.
-
-    SSL_CERT_FILE is set to /dev/null so that importing aiohttp does not load the system's CA certificates,
-    which would take a tenth of the startup time. A node loads them when it first pulls an image
-    (node/edge/images/web.py).
-
-    Python's -P flag keeps the working directory, which may be an untrusted project, out of sys.path.
-    """
-    changes, writer = os.pipe()
-    log = cluster.directory / "supervisor.log"
-    with log.open("ab") as output:
-        supervisor = subprocess.Popen(  # noqa: S603 - our own module, and a checked name
-            [sys.executable, "-P", "-m", module, cluster.name, str(writer), *([str(owner)] if owner else [])],
-            env={
-                **os.environ,
-                MARKER: str(cluster.directory),
-                "PYTHONPATH": os.pathsep.join(sys.path),
-                "SSL_CERT_FILE": os.devnull,
-                "SHOAL_SSL_CERT_FILE": ssl.get_default_verify_paths().cafile or "",
-            },
-            stdin=subprocess.DEVNULL,
-            stdout=output,
-            stderr=output,
-            start_new_session=True,
-            pass_fds=(*held, writer),
+        check_restartable(running)
+        for entry in planned.nodes[count:]:
+            check_node_ports_free(entry.config)
+        send_supervisor_command(
+            running, command="add-nodes", nodes=str(options.nodes), managers=str(planned.manager_count)
         )
-    os.close(writer)
-    return supervisor, changes
+        grown = require_running_cluster(name)
+    for entry in grown.nodes[count:]:
+        check_started(entry)
+    return grown
 
 
-def _wait_ready(name: str, supervisor: ProcessIdentity | None, changes: int, progress: Progress) -> Cluster:
-    """Wait until all nodes of a starting cluster are ready, and return the cluster. Raises ClusterError.
+def halt(name: str) -> None:
+    """Stop a cluster, whatever state it is in, and keep its data. Raises ClusterError."""
+    with claim_cluster_name(name):
+        end_processes(name, is_graceful=True)
+        durable_files.sync_file_system(cluster_directory_path(name))
 
-    The cluster's state file is read again whenever the supervisor writes to the pipe ``changes``.
+
+@ignore_interrupts()
+def delete(name: str) -> bool:
+    """Stop a cluster, whatever state it is in, and delete its files. Raises ClusterError.
+
+    Return False if there is no cluster of this name. Ctrl-C is ignored until the cleanup has finished.
     """
-    deadline = timeouts.Deadline(what="the cluster to start")
-    is_over = False
-    while True:
-        cluster = load(name)
-        assert cluster is not None, "the record was written before the supervisor was started"
-        progress(cluster)
-        if all(entry.state == "ready" for entry in cluster.nodes):
-            return cluster
-        for entry in cluster.nodes:
-            check_started(entry)
-        if is_over:
-            raise ClusterError(f"the cluster did not start: {log_tail(cluster.directory / 'supervisor.log')}")
-        starting = [supervisor, *(entry.process for entry in cluster.nodes if entry.state != "ready")]
-        deadline.restart()
-        while not select.select([changes], [], [], timeouts.STEP_S)[0]:
-            if any(map(is_process_busy, starting)):
-                deadline.restart()
-            if deadline.is_over():
-                raise ClusterTimedOut(
-                    f"the cluster was not ready in time, so it was stopped: {timeouts.REMEDY}"
-                )
-        is_over = not os.read(changes, 4096)
+    if not cluster_directory_path(name).exists():
+        return end_processes(name, is_graceful=False)
+    with claim_cluster_name(name):
+        _delete_claimed(name)
+    return True
+
+
+stop = delete
+"""The released name of ``delete``. The function that keeps the data is ``halt``."""
+
+
+@ignore_interrupts()
+def _delete_claimed(name: str) -> None:
+    end_processes(name, is_graceful=False)
+    delete_cluster_directory(cluster_directory_path(name))
 
 
 def restart(name: str, node: str) -> None:
@@ -223,56 +246,3 @@ def kill_pause_or_resume_node(cluster_name: str, node: str, verb: Literal["kill"
     if not was_running:
         again = suggested_command(f"restart {node}", cluster_name)
         raise ClusterError(f'{node} is not running: start it with "{again}"')
-
-
-@ignore_interrupts()
-def stop(name: str) -> bool:
-    """Stop a cluster, whatever state it is in, and delete its files. Raises ClusterError.
-
-    Return False if there is no cluster of this name. Ctrl-C is ignored until the cleanup has finished.
-    """
-    directory = cluster_directory_path(name)
-    try:
-        cluster = load(name)
-    except ClusterFromNewerVersion:
-        raise
-    except ClusterError:
-        cluster = None  # unreadable: the processes are found by their environment
-    had_directory = directory.exists()
-    if cluster is not None and is_process_alive(cluster.supervisor) and cluster.supervisor is not None:
-        send_signal(cluster.supervisor, signal.SIGCONT)
-        send_signal(cluster.supervisor, signal.SIGTERM)
-        wait_for_exit([cluster.supervisor], STOP_TIMEOUT_S)
-    left = _remaining_processes(cluster, directory)
-    for process in left:
-        send_signal(process, signal.SIGKILL)
-    if remaining := wait_for_exit(left, timeouts.HANG_S):
-        numbers = ", ".join(str(process.pid) for process in remaining)
-        raise ClusterError(f"these processes do not end: {numbers}")
-    for child in list(_supervisors):
-        if child.poll() is not None:
-            _supervisors.remove(child)
-    if is_cluster_directory_locked(directory):
-        raise ClusterError(
-            f'cluster "{name}" runs in another PID namespace, such as a container: stop it there'
-        )
-    delete_cluster_directory(directory)
-    return had_directory or bool(left)
-
-
-def _remaining_processes(cluster: Cluster | None, directory: Path) -> list[ProcessIdentity]:
-    """Return the processes of a cluster that are still running.
-
-    These are the processes listed in cluster.json, plus any process whose environment marks it as belonging
-    to the cluster in ``directory``.
-    """
-    recorded = (
-        []
-        if cluster is None
-        else [*(e.process for e in cluster.nodes), *cluster.etcd, cluster.broker_process, cluster.supervisor]
-    )
-    everything = {
-        process.pid: process for process in recorded if process is not None and is_process_alive(process)
-    }
-    everything |= {process.pid: process for process in find_cluster_processes(directory)}
-    return list(everything.values())

@@ -1,37 +1,40 @@
-"""Marks a cluster as running with a file lock. Unlike a PID, a lock is visible from other PID namespaces.
-
-The supervisor and each node hold a shared lock of fcntl(2). A child does not inherit such a lock, so a helper
-process that is left over does not keep a dead cluster alive.
-"""
+"""Gives one command at a time the right to start, stop or delete the cluster of a name."""
 
 from __future__ import annotations
 
-import fcntl
 import itertools
 import os
-from pathlib import Path
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 
-from shoal.cluster.record import cluster_directory_path, home, make_private_directory
-
-LOCK = "running.lock"
-
-
-def lock_cluster_directory(directory: Path) -> None:
-    """Mark the directory of a cluster as in use, until this process ends. Raises OSError."""
-    fcntl.lockf(os.open(directory / LOCK, os.O_RDWR | os.O_CREAT, 0o600), fcntl.LOCK_SH)
+from shoal.cluster.locks import try_command_lock
+from shoal.cluster.record import ClusterTimedOut, cluster_directory_path, home, make_private_directory
+from shoal.machine import timeouts
 
 
-def is_cluster_directory_locked(directory: Path) -> bool:
-    """Return whether a process has locked the cluster's directory.
+@contextmanager
+def claim_cluster_name(name: str) -> Iterator[None]:
+    """Wait until no other command changes the cluster, and keep others out meanwhile. Raises ClusterError.
 
-    A process that holds the lock must not call this function, because that would release its lock.
+    The cluster's directory is created if it is missing, and is removed afterwards if it is empty.
     """
-    try:
-        with (directory / LOCK).open("r+b") as file:
-            fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError as error:
-        return isinstance(error, BlockingIOError)
-    return False
+    directory = cluster_directory_path(name)
+    deadline = timeouts.Deadline(2 * timeouts.HANG_S, what=f'another command on cluster "{name}"')
+    while not deadline.is_over():
+        make_private_directory(directory.parent)
+        with suppress(FileNotFoundError):  # the other command has just deleted it
+            make_private_directory(directory)
+        with try_command_lock(directory) as is_locked:
+            if is_locked:
+                try:
+                    yield
+                finally:
+                    with suppress(OSError):
+                        directory.rmdir()
+                return
+        time.sleep(timeouts.STEP_S)
+    raise ClusterTimedOut(f'another command is still starting or stopping cluster "{name}": let it finish')
 
 
 def reserve_temporary_cluster_name(purpose: str) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import signal
 import socket
@@ -23,10 +24,16 @@ MARKER = "SHOAL_CLUSTER_DIRECTORY"
 
 
 class ProcessIdentity(msgspec.Struct, frozen=True):
-    """A PID and the process's start time in clock ticks. The pair stays unique when PIDs are reused."""
+    """A PID and the process's start time in clock ticks. The pair is unique within one boot."""
 
     pid: int
     started: int
+
+
+@functools.cache
+def current_boot_id() -> str:
+    """Return the random id that the kernel has chosen at this boot (random(4))."""
+    return Path("/proc/sys/kernel/random/boot_id").read_text().strip()
 
 
 def identify_process(pid: int) -> ProcessIdentity | None:

@@ -28,7 +28,9 @@ import msgspec
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster import gateway_client
-from shoal.cluster.processes import ProcessIdentity, is_process_alive, is_stopped_by_signal
+from shoal.cluster.locks import is_cluster_directory_locked
+from shoal.cluster.processes import ProcessIdentity, current_boot_id, is_process_alive, is_stopped_by_signal
+from shoal.machine import durable_files
 from shoal.node.config import NodeConfig
 from shoal.versions.stored_formats import CLUSTER, UnknownFormat
 
@@ -160,6 +162,8 @@ class Cluster(msgspec.Struct, kw_only=True):
     """The digest of the supervisor's code; "" for a temporary cluster, None if an older Shoal started it."""
     topic_name: str = ""
     """The cluster's name in MQTT topics, if nodes on other machines have their own name for it."""
+    boot_id: str = ""
+    """The boot of the machine to which the recorded processes belong; "" if an older Shoal recorded them."""
 
     def node_by_name(self, name: str) -> NodeEntry:
         """Return a node by name. Raises ClusterError."""
@@ -177,6 +181,30 @@ class Cluster(msgspec.Struct, kw_only=True):
     def is_simulated(self) -> bool:
         """Whether the cluster runs on virtual time (shoal/cluster/simulated)."""
         return is_simulated(self.nodes[0].config)
+
+    @property
+    def is_temporary(self) -> bool:
+        """Whether the cluster serves a single run, and is deleted afterwards."""
+        return self.code == ""
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether neither the supervisor nor a node of a cluster of this machine runs."""
+        if self.is_remote or is_process_alive(self.supervisor) or any(node.is_alive for node in self.nodes):
+            return False
+        return not is_cluster_directory_locked(self.directory)
+
+    @property
+    def manager_count(self) -> int:
+        """The number of nodes that were created as managers."""
+        return sum(entry.config.role == "manager" for entry in self.nodes)
+
+    def forget_processes(self) -> None:
+        """Remove all processes from this record."""
+        self.supervisor = self.broker_process = self.fast_path_process = None
+        self.etcd, self.lost_members = [], {}
+        for entry in self.nodes:
+            entry.process = None
 
     @property
     def etcd_endpoints(self) -> tuple[str, ...]:
@@ -213,11 +241,9 @@ class Cluster(msgspec.Struct, kw_only=True):
 
     def save_record(self) -> None:
         """Save this cluster's state to its cluster.json, replacing the file atomically."""
-        draft = self.record_path.with_suffix(".new")
-        draft.write_bytes(
-            msgspec.json.format(CLUSTER.add_version_field(msgspec.json.encode(self, enc_hook=str)))
-        )
-        draft.replace(self.record_path)
+        self.boot_id = current_boot_id()
+        content = msgspec.json.format(CLUSTER.add_version_field(msgspec.json.encode(self, enc_hook=str)))
+        durable_files.replace_file(self.record_path, content, syncs=not self.is_temporary)
 
 
 def is_simulated(config: NodeConfig) -> bool:
@@ -243,12 +269,20 @@ def home() -> Path:
         return Path(configured).absolute()
     state = os.environ.get("XDG_STATE_HOME") or str(Path.home() / ".local/state")
     chosen = Path(state) / "shoal"
-    longest = len(os.fsencode(chosen)) + len(f"/{'x' * 32}/node-{NODES_MAX}/docker.sock")
-    if longest <= SOCKET_PATH_BYTES_MAX:
+    if _has_room_for_sockets(chosen):
         return chosen
-    # The paths of unix sockets would be too long: use a directory near the root.
+    # Releases up to 0.6.0 fell back on a directory that a reboot empties. It serves while it has clusters.
     runtime = os.environ.get("XDG_RUNTIME_DIR")
-    return Path(runtime) / "shoal" if runtime else Path(f"/tmp/shoal-{os.getuid()}")  # noqa: S108 - owner checked
+    former = Path(runtime) / "shoal" if runtime else Path(f"/tmp/shoal-{os.getuid()}")  # noqa: S108 - owner checked
+    if any(former.glob("*/cluster.json")):
+        return former
+    shorter = Path.home() / ".shoal"
+    return shorter if _has_room_for_sockets(shorter) else Path(f"/var/tmp/shoal-{os.getuid()}")  # noqa: S108 - likewise
+
+
+def _has_room_for_sockets(folder: Path) -> bool:
+    longest = folder / ("x" * 32) / f"node-{NODES_MAX}/docker.sock"
+    return len(os.fsencode(longest)) <= SOCKET_PATH_BYTES_MAX
 
 
 def cluster_directory_path(name: str) -> Path:
@@ -295,7 +329,7 @@ def load(name: str) -> Cluster | None:
     """
     path = cluster_directory_path(name) / "cluster.json"
     try:
-        return msgspec.json.decode(
+        cluster = msgspec.json.decode(
             CLUSTER.check_json_version(path.read_bytes(), path), type=Cluster, dec_hook=_decode_path
         )
     except UnknownFormat as error:
@@ -304,9 +338,12 @@ def load(name: str) -> Cluster | None:
         return None
     except (OSError, msgspec.MsgspecError) as error:
         raise ClusterError(
-            f'the record of cluster "{name}" cannot be read ({error}): '
-            f'"{suggested_command("down", name)}" removes it'
+            f'the record of cluster "{name}" cannot be read ({error}): restore {path}. '
+            f'Otherwise, "{suggested_command("down", name)}" removes it, and deletes the cluster\'s volumes'
         ) from None
+    if cluster.boot_id not in ("", current_boot_id()):
+        cluster.forget_processes()  # other programs may have their PIDs and start times now
+    return cluster
 
 
 def _decode_path(kind: type, value: object) -> object:
@@ -314,8 +351,22 @@ def _decode_path(kind: type, value: object) -> object:
     return Path(str(value))
 
 
+def stopped_advice(name: str) -> str:
+    """Name the two ways on from a stopped cluster."""
+    up, down = suggested_command("up -d", name), suggested_command("down", name)
+    return f'"{up}" resumes it, and "{down}" deletes it with its volumes'
+
+
 def require_running_cluster(name: str) -> Cluster:
     """Return a running cluster, with the hosts that it has now. Raises ClusterError if there is none."""
+    cluster = require_cluster(name)
+    if cluster.is_stopped:
+        raise ClusterError(f'cluster "{name}" is stopped: {stopped_advice(name)}')
+    return cluster
+
+
+def require_cluster(name: str) -> Cluster:
+    """Return a running or stopped cluster, with its present hosts. Raises ClusterError if there is none."""
     cluster = load(name)
     if cluster is not None and cluster.is_remote:
         try:

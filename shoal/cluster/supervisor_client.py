@@ -51,8 +51,8 @@ def send_supervisor_command(cluster: Cluster, *, timeout_s: float = timeouts.HAN
         except (OSError, ValueError) as error:
             raise (ClusterTimedOut if isinstance(error, TimeoutError) else ClusterError)(
                 f'the supervisor of cluster "{cluster.name}" does not answer ({error}): '
-                f'stop the cluster with "{suggested_command("down", cluster.name)}", '
-                f'and start it again with "{suggested_command("up -d", cluster.name)}"'
+                f'stop the cluster with "{suggested_command("stop", cluster.name)}", '
+                f'and resume it with "{suggested_command("up -d", cluster.name)}"'
             ) from None
     if "error" in answer:
         raise ClusterError(answer["error"])
@@ -64,15 +64,15 @@ def check_restartable(cluster: Cluster) -> None:
 
     A restarted node would then mix the old modules that are already loaded with new modules from disk.
     """
-    if cluster.is_simulated or cluster.is_remote or cluster.code == "":
+    if cluster.is_simulated or cluster.is_remote or cluster.is_temporary:
         return
     from shoal.versions.code_digest import code_digest
 
     if cluster.code != code_digest():
         raise ClusterError(
             f'another version of Shoal has started cluster "{cluster.name}", so a node might not come back. '
-            f'Nothing was stopped. "{suggested_command("down", cluster.name)}" deletes the cluster, '
-            f'and "{suggested_command("up -d", cluster.name)}" starts a new one'
+            f'Nothing was stopped. "{suggested_command("stop", cluster.name)}" stops the cluster, '
+            f'and "{suggested_command("up -d", cluster.name)}" resumes it with this version'
         )
 
 

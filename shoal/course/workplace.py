@@ -16,6 +16,7 @@ from shoal.cluster.record import RECORDING, cluster_directory_path, require_runn
 from shoal.cluster.simulated import lifecycle as launch
 from shoal.cluster.simulated import recording
 from shoal.cluster.simulated.replay import replay
+from shoal.cluster.stored_data import find_resumable_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.course import cluster_checks
 from shoal.course.archives import UnreadableSubmission
@@ -34,6 +35,7 @@ from shoal.course.students import (
     parse_student_file,
 )
 from shoal.course.submissions import STARTERS, read_student_work, write_files
+from shoal.machine import durable_files
 from shoal.scenario.play.sequence import set_up_and_execute_steps
 from shoal.scenario.worlds.testbed import StepFailed
 from shoal.versions.stored_formats import WORKPLACE, UnknownFormat
@@ -160,12 +162,27 @@ class StudentLabFolder:
 
     # -- the cluster ------------------------------------------------------------------------------
 
+    def _owns_cluster(self, name: str) -> bool:
+        label = cluster_directory_path(name) / LAB_OF_CLUSTER
+        return label.exists() and label.read_text() == str(self.student_seed)
+
+    def resume_cluster(self, name: str, *, is_live: bool) -> bool:
+        """Resume this lab's cluster if it is stopped, and return whether it was. Raises ClusterError.
+
+        With ``is_live``, a simulated cluster is not resumed.
+        """
+        stopped = find_resumable_cluster(name) if self._owns_cluster(name) else None
+        if stopped is None or (is_live and stopped.is_simulated):
+            return False
+        lifecycle.resume(ClusterOptions(name), (), lambda _: None)
+        return True
+
     def start_cluster(self, name: str, *, is_live: bool) -> None:
         """Start the lab's cluster. An existing cluster is replaced only if a lab started it."""
         lab, label = self.parsed_lab, cluster_directory_path(name) / LAB_OF_CLUSTER
         assert lab.cluster is not None, "only labs of docker commands have a cluster"
         if label.exists():
-            lifecycle.stop(name)
+            lifecycle.delete(name)
         if is_live:
             lifecycle.start(
                 ClusterOptions(name, lab.cluster.nodes, settings=lab.cluster.settings), lambda _: None
@@ -173,23 +190,19 @@ class StudentLabFolder:
             try:
                 asyncio.run(_prepare_live_cluster(name, lab))
             except StepFailed as error:
-                lifecycle.stop(name)
+                lifecycle.delete(name)
                 raise LabError(f"{self.source.name}: {error}") from None
         else:
             launch.start(name, cluster_checks.initial_cluster_state(lab, self.student_seed))
-        label.write_text(str(self.student_seed))
+        durable_files.replace_file(label, str(self.student_seed).encode())
 
     def grade_student_cluster(self, name: str) -> Grade:
         """Grade the cluster that the student has set up by hand.
 
         A simulated cluster is first copied by replaying it, so that the checks do not change the original.
         """
-        lab, job, label = (
-            self.parsed_lab,
-            self.create_grading_job(),
-            cluster_directory_path(name) / LAB_OF_CLUSTER,
-        )
-        if not label.exists() or label.read_text() != str(self.student_seed):
+        lab, job = self.parsed_lab, self.create_grading_job()
+        if not self._owns_cluster(name):
             raise LabError(
                 f'the cluster of this lab does not run: "{suggested_command("lab start", name)}" starts it'
             )
@@ -220,6 +233,11 @@ class StudentLabFolder:
                 return job.make_grade(lab, tuple(check_marks))
             finally:
                 runner.run(testbed.__aexit__(None, None, None))
+
+
+def is_lab_cluster(name: str) -> bool:
+    """Return whether a lab has started the cluster of this name."""
+    return (cluster_directory_path(name) / LAB_OF_CLUSTER).exists()
 
 
 async def _live_testbed(name: str) -> LiveTestbed:

@@ -14,9 +14,9 @@ from collections.abc import Iterator
 import pytest
 
 from shoal.cluster.lifecycle import stop
-from shoal.cluster.processes import find_cluster_processes, is_process_alive
+from shoal.cluster.processes import find_cluster_processes
 from shoal.cluster.record import cluster_directory_path, load
-from tests.support.waiting import TIMEOUT_S, wait_until
+from tests.support.waiting import TIMEOUT_S
 
 
 @pytest.fixture(scope="module")
@@ -74,7 +74,7 @@ def test_a_cluster_comes_up_and_goes_without_a_trace(shoal) -> None:  # type: ig
 
 
 @pytest.mark.long
-def test_closing_the_terminal_stops_the_cluster_in_it(shoal) -> None:  # type: ignore[no-untyped-def]
+def test_closing_the_terminal_stops_the_cluster_in_it_and_keeps_it(shoal) -> None:  # type: ignore[no-untyped-def]
     pid, terminal = pty.fork()
     if pid == 0:
         signal.signal(signal.SIGHUP, signal.SIG_DFL)  # also where the tests themselves run under nohup
@@ -85,7 +85,9 @@ def test_closing_the_terminal_stops_the_cluster_in_it(shoal) -> None:  # type: i
         said += os.read(terminal, 4096)
     os.close(terminal)
     os.waitpid(pid, 0)
-    assert not cluster_directory_path("two").exists()
+    assert list(find_cluster_processes(cluster_directory_path("two"))) == []
+    assert "Resumed cluster two" in up(shoal, "two", 83).stderr
+    assert shoal("down", "--name", "two").returncode == 0
 
 
 @pytest.mark.long
@@ -107,18 +109,6 @@ def test_of_two_clusters_one_ends_wholly_though_its_supervisor_was_killed(  # ty
     assert shoal("down", "--name", "two").returncode == 0
     assert list(find_cluster_processes(cluster.directory)) == []
     assert states(standing) == ["ready", "ready"]
-
-
-@pytest.mark.long
-def test_up_says_that_it_has_deleted_a_cluster_that_a_reboot_has_stopped(shoal):
-    assert "Deleted" not in up(shoal, "two", 83).stderr
-    cluster = load("two")
-    os.kill(cluster.supervisor.pid, signal.SIGTERM)
-    wait_until(lambda: not is_process_alive(cluster.supervisor))
-    assert (
-        "Deleted an earlier cluster two, which had stopped, and its volumes." in up(shoal, "two", 83).stderr
-    )
-    assert shoal("down", "--name", "two").returncode == 0
 
 
 def test_a_taken_port_is_named_with_what_to_do(shoal) -> None:  # type: ignore[no-untyped-def]

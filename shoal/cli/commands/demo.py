@@ -20,10 +20,14 @@ from shoal.cli.tour.guide import Tour, TourEnded
 from shoal.cli.tour.scenes import SCENES
 from shoal.cluster.engine_client import EngineApiError
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
-from shoal.cluster.record import ClusterError
+from shoal.cluster.lifecycle import delete, start
+from shoal.cluster.ownership import claim_cluster_name
+from shoal.cluster.record import ClusterError, cluster_directory_path
+from shoal.cluster.stored_data import has_data
 
 CLUSTER = "demo"
+OF_TOUR = "tour"
+"""An empty file in the directory of a cluster that the tour has started."""
 LASTS_S = 20
 OFFLINE = {"internet": "false", "registry_mirror": ""}
 """The tour uses unknown names and addresses on purpose. That traffic must not leave the machine."""
@@ -42,6 +46,7 @@ def command(step: bool, keep: bool) -> None:
     """
     if step and not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise click.UsageError("--step waits for keys, but this is not a terminal")
+    _claim_cluster_name()
     begun = time.monotonic()
     tour = Tour(len(SCENES), step=step)
     tour.print_message("Shoal starts three emulated Docker hosts. They use real etcd, gRPC and VXLAN.")
@@ -49,7 +54,6 @@ def command(step: bool, keep: bool) -> None:
         f"The tour has {len(SCENES)} parts and takes about {LASTS_S} seconds. Each part shows commands that "
         'you can type, and checks the results. "node-1 $" means: docker commands go to the host node-1.'
     )
-    stop(CLUSTER)
     try:
         _play_tour(tour)
     except TourEnded:
@@ -59,7 +63,7 @@ def command(step: bool, keep: bool) -> None:
     finally:
         if not keep:
             tour.print_title("The end", f"$ {suggested_command('down', CLUSTER)}")
-            stop(CLUSTER)
+            delete(CLUSTER)
     if not keep:
         tour.report_check_result("no process and no file is left", tour.is_cleaned_up(CLUSTER))
     failed = [text for text, held in tour.checks if not held]
@@ -70,6 +74,19 @@ def command(step: bool, keep: bool) -> None:
     if failed:
         raise SystemExit(1)
     _print_next_steps(tour, kept=keep)
+
+
+def _claim_cluster_name() -> None:
+    """Delete the cluster of an earlier tour. Raises ClusterError if the user's own cluster has its name."""
+    directory = cluster_directory_path(CLUSTER)
+    if has_data(directory) and not (directory / OF_TOUR).exists():
+        raise ClusterError(
+            f'the tour needs the name of your cluster "{CLUSTER}": set SHOAL_HOME to another folder for the '
+            f'tour, or delete that cluster and its volumes with "{suggested_command("down", CLUSTER)}"'
+        )
+    delete(CLUSTER)
+    with claim_cluster_name(CLUSTER):
+        (directory / OF_TOUR).touch()
 
 
 def _play_tour(tour: Tour) -> None:
@@ -101,7 +118,7 @@ def _print_next_steps(tour: Tour, *, kept: bool) -> None:
             f"$ {docker_env_command('node-1', CLUSTER)}",
             "$ docker ps",
         )
-        tour.print_title("Stop them", f"$ {suggested_command('down', CLUSTER)}")
+        tour.print_title("Delete them", f"$ {suggested_command('down', CLUSTER)}")
     else:
         tour.print_title(
             "Now start your own hosts, and use any docker command",

@@ -2,28 +2,26 @@
 
 from __future__ import annotations
 
-import os
-
 import click
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.in_container import compose_hosts
-from shoal.cli.output import name_option, print_error, print_next_step
-from shoal.cluster.lifecycle import stop
+from shoal.cli.output import name_option, print_error
+from shoal.cli.stopping import describe_deletion, suggest_unsetting_docker_host
+from shoal.cluster.lifecycle import delete
 from shoal.cluster.record import (
     ClusterError,
     ClusterFromNewerVersion,
-    cluster_directory_path,
     cluster_names,
     load,
 )
 
 
 @click.command()
-@click.option("--all", "everything", is_flag=True, help="Stop all your clusters.")
+@click.option("--all", "everything", is_flag=True, help="Delete all your clusters.")
 @name_option
 def command(everything: bool, name: str) -> int:
-    """Stop a cluster and delete its files. If the cluster is not running, nothing happens.
+    """Stop a cluster and delete it, with its volumes. To keep them, use "shoal stop".
 
     A swarm on other machines keeps running. Shoal only disconnects from it.
 
@@ -32,13 +30,13 @@ def command(everything: bool, name: str) -> int:
     shoal down --name other
     shoal down --all
     """
-    docker_host = os.environ.get("DOCKER_HOST", "")
     code = 0
     for cluster_name in cluster_names() if everything else [name]:
         try:
             elsewhere = _is_remote_cluster(cluster_name)
             is_compose = compose_hosts.is_connected(cluster_name)
-            was_found = stop(cluster_name)
+            report = describe_deletion(cluster_name)
+            was_found = delete(cluster_name)
         except ClusterError as error:
             print_error(str(error))
             code = 1
@@ -55,12 +53,8 @@ def command(everything: bool, name: str) -> int:
         elif elsewhere:
             click.echo(f"Disconnected from cluster {cluster_name}. It keeps running.", err=True)
         else:
-            click.echo(f"Cluster {cluster_name} is stopped.", err=True)
-            if docker_host.startswith(f"unix://{cluster_directory_path(cluster_name)}/"):
-                print_next_step(
-                    f'eval "$({suggested_command("env --unset")})"',
-                    "docker commands in this terminal still go to it",
-                )
+            click.echo(report, err=True)
+            suggest_unsetting_docker_host(cluster_name)
     return code
 
 

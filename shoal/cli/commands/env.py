@@ -9,7 +9,7 @@ import click
 from shoal.advice.suggestions import docker_env_command, suggested_command
 from shoal.cli.output import name_option
 from shoal.cli.parameter_types import NODE
-from shoal.cluster.record import require_running_cluster
+from shoal.cluster.record import require_cluster, stopped_advice
 
 
 @click.command()
@@ -32,7 +32,10 @@ def command(node: str | None, unset: bool, shell: str, name: str) -> None:
         return
     if node is None:
         raise click.UsageError(f"name a node: {suggested_command('env node-1', name)}")
-    path = require_running_cluster(name).node_by_name(node).config.socket_path
+    cluster = require_cluster(name)
+    path = cluster.node_by_name(node).config.socket_path
+    if cluster.is_stopped:
+        click.echo(f'Warning: cluster "{name}" is stopped: {stopped_advice(name)}.', err=True)
     host = shlex.quote(f"unix://{path}")
     # With BuildKit, `docker build` would start its own builder instead of using the host's.
     for key, value in (("DOCKER_HOST", host), ("DOCKER_BUILDKIT", "0")):

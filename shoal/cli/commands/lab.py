@@ -23,7 +23,7 @@ from shoal.cli.terminal import print_progress, set_status_line
 from shoal.course.students import LANGUAGES
 
 if TYPE_CHECKING:
-    pass
+    from shoal.course.workplace import StudentLabFolder
 
 
 TEMPLATES = {"commands": "template", "program": "template-program"}
@@ -79,8 +79,9 @@ def list_labs(as_json: bool) -> None:
 def start(lab: str | None, student: str | None, course: str, name: str, **options: Any) -> None:
     """Create a folder with the text of a lab, and start its cluster.
 
-    Names and addresses in the lab are derived from your name. The cluster of an earlier lab is stopped.
-    Without LAB, the lab in this folder gets a new cluster; your files stay.
+    Names and addresses in the lab are derived from your name. The cluster of an earlier lab is deleted.
+    Without LAB, the lab in this folder gets a new cluster; your files stay. If the lab's own cluster is
+    stopped, as after a reboot, it is resumed instead.
 
     \b
     shoal lab start 1 --as "Ada Lovelace"
@@ -116,12 +117,14 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
         is_chosen = (
             click.get_current_context().get_parameter_source("language") is ParameterSource.COMMANDLINE
         )
+        if has_cluster:
+            _check_name_is_free_for_lab(name)
         if warning := place.write_starter_files(options["language"] if is_chosen else None):
             click.echo(f"Warning: {warning}.", err=True)
         if has_cluster:
             find_docker()
             _make_room_in_console(name)
-            place.start_cluster(name, is_live=options["live"])
+            _start_or_resume_cluster(place, name, is_live=options["live"])
     if options["as_json"]:
         print_json(
             {"folder": str(place.folder.resolve()), "student": place.student, "seed": place.student_seed}
@@ -134,13 +137,41 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
     print_next_step(" && ".join([*steps, f"cat {TEXT}"]))
 
 
+def _check_name_is_free_for_lab(name: str) -> None:
+    """Raise ClusterError if the user's own cluster has this name."""
+    from shoal.cli.in_container import compose_hosts
+    from shoal.cluster.record import ClusterError, load
+    from shoal.course.workplace import is_lab_cluster
+
+    if (cluster := load(name)) and not (is_lab_cluster(name) or compose_hosts.is_connected(name)):
+        state = "stopped" if cluster.is_stopped else "already running"
+        raise ClusterError(
+            f'cluster "{name}" is {state}, and belongs to no lab: '
+            'give labs another cluster with "export SHOAL_CLUSTER=lab", or delete this cluster and its '
+            f'volumes with "{suggested_command("down", name)}"'
+        )
+
+
+def _start_or_resume_cluster(place: StudentLabFolder, name: str, *, is_live: bool) -> None:
+    from shoal.course.workplace import is_lab_cluster
+
+    if place.resume_cluster(name, is_live=is_live):
+        click.echo(
+            "Resumed the lab's cluster with your work. Repeat the command for a new cluster.", err=True
+        )
+        return
+    if is_lab_cluster(name):
+        click.echo(f"Deleting the earlier lab cluster {name}, with its containers and volumes.", err=True)
+    place.start_cluster(name, is_live=is_live)
+
+
 def _make_room_in_console(name: str) -> None:
     """Disconnect from the hosts of Docker Compose if they have this name: a lab needs new hosts."""
     from shoal.cli.in_container import compose_hosts
-    from shoal.cluster.lifecycle import stop
+    from shoal.cluster.lifecycle import delete
 
     if compose_hosts.is_connected(name):
-        stop(name)
+        delete(name)
         back = f"{suggested_command('down')} && {suggested_command('up -d')}"
         click.echo(f'The lab has hosts of its own. "{back}" returns to those of Docker Compose.', err=True)
 

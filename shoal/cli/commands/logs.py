@@ -15,7 +15,7 @@ from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import json_option, name_option, print_next_step
 from shoal.cli.parameter_types import NODE
 from shoal.cli.terminal import styled
-from shoal.cluster.record import ClusterError, require_running_cluster
+from shoal.cluster.record import ClusterError, require_cluster, require_running_cluster
 from shoal.node.edge.telemetry.log_lines import format_json_log_line, format_text_log_line, read
 from shoal.node.settings import LOG_LEVELS
 
@@ -46,7 +46,7 @@ def command(nodes: tuple[str, ...], set_level: str | None, name: str, **shown: A
     shoal logs --level warning
     shoal logs node-1 --set-level debug
     """
-    cluster = require_running_cluster(name)
+    cluster = require_cluster(name) if set_level is None else require_running_cluster(name)
     names = nodes or tuple(entry.config.name for entry in cluster.nodes)
     if set_level is None:
         from shoal.cluster.hosts.host import open_host  # slow to import

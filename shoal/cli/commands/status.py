@@ -12,7 +12,7 @@ from shoal.advice.suggestions import docker_env_command
 from shoal.cli import service_status
 from shoal.cli.output import build_table, json_option, name_option, print_json, print_next_step, print_table
 from shoal.cluster.engine_client import EngineApiError, EngineClient
-from shoal.cluster.record import NodeEntry, require_running_cluster
+from shoal.cluster.record import NodeEntry, require_cluster, stopped_advice
 from shoal.node.model.network import lan_address6
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ def gather_status(name: str) -> dict[str, Any]:
     """Query a cluster's nodes, services and open ports, and return the data for `shoal status --json`."""
     from shoal.cli.node_status import node_statuses
 
-    cluster = require_running_cluster(name)
+    cluster = require_cluster(name)
     with ThreadPoolExecutor(max_workers=16) as pool:
         nodes = list(pool.map(_query_node, cluster.nodes))
     open_ports: list[dict[str, Any]] = []
@@ -50,6 +50,7 @@ def gather_status(name: str) -> dict[str, Any]:
             node.update(view)
     return {
         "name": cluster.name,
+        "state": "stopped" if cluster.is_stopped else "running",
         "nodes": nodes,
         "services": service_status.fetch_services(_manager_clients(cluster.nodes, nodes)),
         "open": sorted(open_ports, key=lambda port: (port["port"], port["address"], port["protocol"])),
@@ -166,6 +167,9 @@ def command(name: str, as_json: bool) -> None:
     gathered = gather_status(name)
     if as_json:
         print_json(gathered)
+        return
+    if gathered["state"] == "stopped":
+        click.echo(f"Cluster {name} is stopped, and keeps its data: {stopped_advice(name)}.")
         return
     print_table(COLUMNS, _node_rows(gathered), GAP)
     if services := gathered["services"]:

@@ -1,4 +1,4 @@
-"""shoal up: starts a live or simulated cluster."""
+"""shoal up: starts, resumes or grows a live or simulated cluster."""
 
 from __future__ import annotations
 
@@ -6,15 +6,18 @@ import time
 from typing import Any
 
 import click
+from click.core import ParameterSource
 
 from shoal.advice.suggestions import docker_env_command, suggested_command
 from shoal.cli.in_container import compose_hosts
 from shoal.cli.output import name_option, print_next_step, python_interpreter_option
 from shoal.cli.start_progress import ClusterStartProgress
+from shoal.cli.stopping import stop_and_report
+from shoal.cluster import lifecycle, stored_options
 from shoal.cluster.layout import ClusterOptions
-from shoal.cluster.lifecycle import start, stop
 from shoal.cluster.processes import is_process_alive
-from shoal.cluster.record import Cluster, load
+from shoal.cluster.record import Cluster, ClusterError, load
+from shoal.cluster.stored_data import find_resumable_cluster
 from shoal.scenario.files.node_settings import announce_settings
 from shoal.web.address import serve_live_page_on_demand
 
@@ -93,7 +96,10 @@ from shoal.web.address import serve_live_page_on_demand
 def command(
     name: str, detach: bool, no_swarm: bool, no_broker: bool, python: dict[str, str], **options: Any
 ) -> None:
-    """Start a cluster of emulated Docker hosts on this machine.
+    """Start a cluster of emulated Docker hosts on this machine, or resume a stopped cluster.
+
+    A stopped cluster resumes with its data and its earlier options. A greater --hosts adds hosts, also to a
+    running cluster.
 
     In the console of Docker Compose, "shoal up -d" without other options connects to the hosts' containers.
 
@@ -108,8 +114,6 @@ def command(
     """
     if options.pop("tls") and options["insecure"]:
         raise click.UsageError("--tls and --insecure contradict each other: leave out one of them")
-    progress = ClusterStartProgress()
-    begun = time.monotonic()
     if no_broker:
         options["broker"] = ""
     options["settings"] |= python
@@ -120,25 +124,21 @@ def command(
     is_simulated = options.pop("simulated")
     mirror = options["settings"].get("registry_mirror", "")
     requested = ClusterOptions(name, swarm=not no_swarm, own_mirror=mirror, **options)
-    if compose_hosts.can_connect(name) and not is_simulated and requested == ClusterOptions():
+    is_plain = not is_simulated and requested == ClusterOptions()
+    if compose_hosts.can_connect(name) and is_plain and find_resumable_cluster(name) is None:
         _connect_to_compose_hosts()
         return
     if "internet" in requested.settings:
         announce_settings("--set", {"internet": requested.settings["internet"]})
-    is_replacing = load(name) is not None  # a start refuses to replace a cluster that still runs
-    try:
-        cluster = (
-            _start_simulated_cluster(requested)
-            if is_simulated
-            else start(requested, progress.show_ready_count)
-        )
-    finally:
-        progress.erase_line()
-    if is_replacing:
-        click.echo(f"Deleted an earlier cluster {name}, which had stopped, and its volumes.", err=True)
-    count = "1 node" if requested.nodes == 1 else f"{requested.nodes} nodes"
-    click.echo(f"Cluster {name}: {count} ready in {time.monotonic() - begun:.1f} s.", err=True)
-    if is_simulated:
+    existing = load(name)
+    if existing is not None and not existing.is_stopped and not is_simulated:
+        grown = lifecycle.add_nodes(requested, _given_options())
+        _report_changes(existing, grown)
+        print_next_step(suggested_command("status", name))
+        return
+    stopped = find_resumable_cluster(name)
+    cluster = _start_or_resume(requested, stopped, is_simulated=is_simulated)
+    if cluster.is_simulated:
         click.echo(
             f'Its time stands still between commands: "{suggested_command("wait 5s", name)}" moves it.',
             err=True,
@@ -146,10 +146,49 @@ def command(
         click.echo(f"To see it in your browser: {suggested_command('web', name)}", err=True)
     else:
         click.echo(f"See it in your browser: {serve_live_page_on_demand(cluster)}", err=True)
-    first = "docker node ls" if requested.swarm else "docker swarm init"
+    first = "docker node ls" if cluster.swarm else "docker swarm init"
+    if stopped is not None:
+        first = "docker ps --all"
     print_next_step(f"{docker_env_command('node-1', name)} && {first}")
     if not detach:
         _run_in_foreground(cluster)
+
+
+def _given_options() -> set[str]:
+    """Return the names of the parameters that the user has set."""
+    context = click.get_current_context()
+    return {key for key in context.params if context.get_parameter_source(key) is not ParameterSource.DEFAULT}
+
+
+def _start_or_resume(requested: ClusterOptions, stopped: Cluster | None, *, is_simulated: bool) -> Cluster:
+    """Resume the cluster ``stopped``, or else create a cluster, and report that. Raises ClusterError."""
+    name, progress, begun = requested.name, ClusterStartProgress(), time.monotonic()
+    if is_simulated and stopped is not None and not stopped.is_simulated:
+        raise stored_options.contradiction(name, "runs in real time", "--simulated")
+    if is_simulated or (stopped is not None and stopped.is_simulated):
+        _refuse_options_of_live_clusters(requested)
+    try:
+        if stopped is not None:
+            cluster = lifecycle.resume(requested, _given_options(), progress.show_ready_count)
+        elif is_simulated:
+            cluster = _start_simulated_cluster(requested)
+        else:
+            cluster = lifecycle.start(requested, progress.show_ready_count)
+    finally:
+        progress.erase_line()
+    if stopped is not None:
+        click.echo(f"Resumed cluster {name} with its data.", err=True)
+        _report_changes(stopped, cluster)
+    count = "1 node" if len(cluster.nodes) == 1 else f"{len(cluster.nodes)} nodes"
+    click.echo(f"Cluster {name}: {count} ready in {time.monotonic() - begun:.1f} s.", err=True)
+    return cluster
+
+
+def _report_changes(before: Cluster, after: Cluster) -> None:
+    if added := [entry.config.name for entry in after.nodes[len(before.nodes) :]]:
+        click.echo(f"Added {', '.join(added)} to cluster {after.name}.", err=True)
+    if changed := stored_options.changed_settings(before, after):
+        click.echo(f"These settings have changed, also for later starts: {', '.join(changed)}.", err=True)
 
 
 def _connect_to_compose_hosts() -> None:
@@ -162,10 +201,7 @@ def _connect_to_compose_hosts() -> None:
     print_next_step(f"{docker_env_command('node-1', cluster.name)} && docker node ls")
 
 
-def _start_simulated_cluster(options: ClusterOptions) -> Cluster:
-    """Start a simulated cluster. Raises UsageError, ClusterError."""
-    from shoal.cluster.simulated import lifecycle, recording
-
+def _refuse_options_of_live_clusters(options: ClusterOptions) -> None:
     for option, is_given in (
         ("--block", options.block is not None),
         ("--etcd-members", options.etcd_members != 1),
@@ -175,6 +211,13 @@ def _start_simulated_cluster(options: ClusterOptions) -> Cluster:
     ):
         if is_given:
             raise click.UsageError(f"a simulated cluster has no ports, etcd or broker: leave out {option}")
+
+
+def _start_simulated_cluster(options: ClusterOptions) -> Cluster:
+    """Create a simulated cluster. Raises ClusterError."""
+    from shoal.cluster.simulated import lifecycle as simulated_lifecycle
+    from shoal.cluster.simulated import recording
+
     chosen = {
         key: str(getattr(options, key)).lower() for key in ("lease_s", "lan_hairpin", "plugin_timeout_s")
     }
@@ -185,7 +228,7 @@ def _start_simulated_cluster(options: ClusterOptions) -> Cluster:
         swarm=options.swarm,
         settings={**chosen, **options.settings},
     )
-    return lifecycle.start(options.name, initial)
+    return simulated_lifecycle.start(options.name, initial)
 
 
 def _parse_settings(texts: tuple[str, ...]) -> dict[str, str]:
@@ -199,7 +242,7 @@ def _parse_settings(texts: tuple[str, ...]) -> dict[str, str]:
 def _run_in_foreground(cluster: Cluster) -> None:
     """Display the cluster's status until the user presses Ctrl-C, and then stop the cluster."""
     try:
-        click.echo("Press Ctrl-C to stop the cluster.", err=True)
+        click.echo("Press Ctrl-C to stop the cluster. It keeps its data.", err=True)
         from rich.live import Live
 
         from shoal.cli.commands.status import gather_status, render_status
@@ -216,5 +259,11 @@ def _run_in_foreground(cluster: Cluster) -> None:
                 live.update(render_status(gather_status(cluster.name)))
     except (KeyboardInterrupt, OSError):
         pass  # OSError: the terminal has been closed
-    stop(cluster.name)
-    click.echo(f"Cluster {cluster.name} is stopped.", err=True)
+    except ClusterError:
+        if load(cluster.name) is not None:
+            raise
+    current = load(cluster.name)
+    if current is not None and current.supervisor == cluster.supervisor:
+        stop_and_report(current)
+    else:
+        click.echo(f"Another command has stopped cluster {cluster.name}.", err=True)

@@ -33,7 +33,9 @@ from shoal.cli.in_container.user_files import (
     prepare_python_environment,
     require_own_home,
 )
+from shoal.cluster import lifecycle
 from shoal.cluster.record import ClusterError, cluster_names, load, require_running_cluster
+from shoal.cluster.stored_data import find_resumable_cluster
 from shoal.machine import descriptor_limit, timeouts
 from shoal.node.edge.http.access_control import tls_server_context
 from shoal.node.edge.sockets.address_discovery import discover_node_address
@@ -76,9 +78,24 @@ async def _run_cluster_until_signal() -> None:
 
 async def _serve_own_hosts() -> None:
     if (nodes := os.environ.get("NODES", "3")) != "0":
-        await _run_shoal("up", "--detach", "--nodes", nodes)
+        await _start_or_resume_own_hosts(nodes)
     _report_ready('For a container for each host, run "docker compose up --wait" in the root of the clone.')
     await asyncio.Event().wait()
+
+
+async def _start_or_resume_own_hosts(nodes: str) -> None:
+    """Start the default cluster with at least ``nodes`` hosts. Raises CalledProcessError if it is new."""
+    if DEFAULT_CLUSTER not in cluster_names():
+        await _run_shoal("up", "--detach", "--nodes", nodes)
+        return
+    try:
+        kept = find_resumable_cluster(DEFAULT_CLUSTER)
+        keeps_size = kept and (kept.is_simulated or (nodes.isdecimal() and int(nodes) <= len(kept.nodes)))
+        await _run_shoal("up", "--detach", *(() if keeps_size else ("--nodes", nodes)))
+    except (ClusterError, subprocess.CalledProcessError):  # the user needs the console to repair that
+        print(
+            f'Warning: the cluster has not resumed. "{suggested_command("up -d")}" says why', file=sys.stderr
+        )
 
 
 async def _serve_compose_hosts() -> None:
@@ -111,8 +128,14 @@ def _report_ready(greeting: str) -> None:
 
 
 async def _stop_all_clusters() -> None:
-    if cluster_names():
-        await _run_shoal("down", "--all")
+    """Stop the console's own clusters and keep them. Delete connections, and the clusters of single runs."""
+    for name in cluster_names():
+        try:
+            cluster = load(name)
+            is_kept = cluster is not None and not (cluster.is_remote or cluster.is_temporary)
+            await asyncio.to_thread(lifecycle.halt if is_kept else lifecycle.delete, name)
+        except ClusterError as error:  # the user needs the console to repair that
+            print(f"Warning: {error}", file=sys.stderr)
 
 
 async def _start_port_relays() -> None:

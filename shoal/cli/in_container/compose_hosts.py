@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from shoal.advice.suggestions import DEFAULT_CLUSTER
 from shoal.cli.in_container.layout import BROKER, HOST_KEYS, STORE_VARIABLE, console_keys
-from shoal.cluster.lifecycle import remove_dead_cluster
+from shoal.cluster.lifecycle import check_name_is_free, delete
 from shoal.cluster.record import (
     BENCH,
     BROKER_SOCKET,
@@ -52,7 +52,8 @@ def connect() -> tuple[Cluster, str]:
     directory = cluster_directory_path(DEFAULT_CLUSTER)
     page = directory / PAGE
     if not is_connected(DEFAULT_CLUSTER):
-        remove_dead_cluster(DEFAULT_CLUSTER)
+        check_name_is_free(DEFAULT_CLUSTER)
+        delete(DEFAULT_CLUSTER)  # what is left of a first start that was killed
         asyncio.run(remote.connect(DEFAULT_CLUSTER, [os.environ[STORE_VARIABLE]], console_keys() / BENCH))
     for shared in (HOST_KEYS / METRICS_PASSWORD, BROKER / BROKER_SOCKET):
         with suppress(FileExistsError):

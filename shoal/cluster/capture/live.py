@@ -167,7 +167,7 @@ class Capture:
                     self._report_node_event(name, f"does not capture, so its packets are missing: {error}")
                 self._errors[name] = error
             self._capturing.discard(name)
-            if load(self._cluster) is None:  # "shoal down"
+            if (cluster := load(self._cluster)) is None or cluster.is_stopped:
                 self._sink.ending.set()
             await asyncio.sleep(RETRY_S)
 

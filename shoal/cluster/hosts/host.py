@@ -18,7 +18,7 @@ from shoal.cluster.hosts.output import HostOutput
 from shoal.cluster.hosts.power import HostPower
 from shoal.cluster.hosts.protocol import PARTS
 from shoal.cluster.live import node_processes
-from shoal.cluster.record import Cluster, ClusterError, NodeEntry, State, require_running_cluster
+from shoal.cluster.record import Cluster, ClusterError, NodeEntry, State, require_cluster
 from shoal.node.config import NodeConfig
 
 
@@ -96,7 +96,7 @@ def open_hosts(cluster: Cluster) -> dict[str, Host]:
 
 
 def _read_entry(cluster: str, node: str) -> NodeEntry:
-    return require_running_cluster(cluster).node_by_name(node)
+    return require_cluster(cluster).node_by_name(node)
 
 
 def freeze_together(hosts: Sequence[Host], *, programs_only: bool = False) -> None:

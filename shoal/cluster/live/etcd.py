@@ -6,6 +6,7 @@ If etcd exits before it is ready, the error message includes the last lines of i
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import ssl
 import subprocess
@@ -23,6 +24,8 @@ from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY
 from shoal.node.edge.keeper.clocks import kernel_supports_clock_faults as is_guest_kernel
 
 POLL_S = 0.01
+STOP_S = 1.0
+"""The last members of a store wait much longer than this for a new leader, in vain."""
 LOG_LINES_SHOWN = 5
 HEALTH_BYTES_MAX = 4096
 
@@ -43,6 +46,8 @@ class EtcdMember:
     """A directory with ca.pem, cert.pem and key.pem. If set, clients and peers must use mutual TLS."""
     saves_cpu: bool = False
     """Whether a single member ticks rarely, at the price of a slower start."""
+    is_durable: bool = False
+    """Whether the data must survive a power failure of the machine, and not only a crash of etcd."""
 
     @property
     def client_endpoint(self) -> str:
@@ -73,8 +78,8 @@ class EtcdMember:
 def etcd_command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMember]) -> list[str]:
     """Return the command line that starts or restarts an etcd member.
 
-    fsync is off: the data must survive a crash of etcd, but not of the machine. The election timeout is short
-    because all members are local, and because etcd's minimum lease TTL is one and a half election timeouts.
+    The election timeout is short because all members are local, and because etcd's minimum lease TTL is one
+    and a half election timeouts.
     """
     heartbeat_ms, election_ms = (20, 100) if len(cluster) == 1 else (50, 250)
     if len(cluster) == 1 and member.saves_cpu:
@@ -95,7 +100,7 @@ def etcd_command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMe
         "logger": "zap",
         "log-level": "warn",
         "log-outputs": "stderr",
-        "unsafe-no-fsync": "true",
+        "unsafe-no-fsync": "false" if member.is_durable else "true",
         # Web pages in a browser on this machine must not read or write the store.
         "enable-grpc-gateway": "false",
         "cors": client_url,
@@ -176,6 +181,14 @@ class EtcdProcess:
                 )
             await asyncio.sleep(POLL_S)
         self._check_running()
+
+    def stop(self) -> None:
+        """Ask etcd to exit, and kill it if it takes long. Some versions can lose data if they are killed."""
+        if self._process is not None:
+            self._process.terminate()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self._process.wait(STOP_S * timeouts.timeout_scale_factor())
+        self.kill()
 
     def kill(self) -> None:
         """Kill the etcd process with SIGKILL, and keep its data directory."""

@@ -78,13 +78,18 @@ def resume(node: NodeEntry) -> bool:
     return send_signal(node.process, signal.SIGCONT)
 
 
-def stop(*nodes: NodeEntry) -> list[ProcessIdentity]:
-    """Shut nodes down, and SIGKILL them after a timeout. Return the processes that still run."""
+def stop(
+    *nodes: NodeEntry, number: signal.Signals = signal.SIGTERM, grace_s: float = 0.0
+) -> list[ProcessIdentity]:
+    """Shut nodes down with a signal, and SIGKILL them after a timeout. Return the processes that still run.
+
+    The timeout is extended by ``grace_s``, the time that the nodes may wait for their containers.
+    """
     for node in nodes:
         resume(node)
-        send_signal(node.process, signal.SIGTERM)
+        send_signal(node.process, number)
     running = [node.process for node in nodes if node.process is not None]
-    for process in wait_for_exit(running, STOP_S):
+    for process in wait_for_exit(running, STOP_S + grace_s):
         send_signal(process, signal.SIGKILL)
     return wait_for_exit(running, timeouts.HANG_S)
 

@@ -10,7 +10,7 @@ import socket
 import subprocess
 import sys
 
-from shoal.cluster.record import Cluster
+from shoal.cluster.record import Cluster, NodeEntry
 from shoal.node.config import NodeConfig
 
 
@@ -34,24 +34,26 @@ class OperatorPorts:
     def __init__(self, cluster: Cluster, selector: selectors.BaseSelector) -> None:
         self._cluster, self._selector = cluster, selector
         self._listening: dict[str, socket.socket] = {}
-        self._server: subprocess.Popen[bytes] | None = None
+        self._servers: list[subprocess.Popen[bytes]] = []
+        """Nodes that are added after the start of a server get a further server."""
 
-    def open(self) -> None:
-        """Begin to listen."""
-        for config in (entry.config for entry in self._cluster.nodes):
+    def open(self, nodes: list[NodeEntry]) -> None:
+        """Begin to listen for these nodes."""
+        for config in (entry.config for entry in nodes):
             if config.operator_address and (listening := listen_for_operators(config)):
                 self._listening[config.name] = listening
                 self._selector.register(listening, selectors.EVENT_READ, self._start_server)
 
     def _start_server(self) -> None:
-        if self._server is not None:
+        if not self._listening:
             return  # another port was ready in the same round of the selector
         descriptors = {node: listening.fileno() for node, listening in self._listening.items()}
         arguments = [f"{node}={descriptor}" for node, descriptor in descriptors.items()]
-        self._server = subprocess.Popen(  # noqa: S603 - our own module, and checked names
+        server = subprocess.Popen(  # noqa: S603 - our own module, and checked names
             [sys.executable, "-P", "-m", "shoal.cluster.hosts.server", self._cluster.name, *arguments],
             pass_fds=tuple(descriptors.values()),
         )
+        self._servers.append(server)
         for listening in self._listening.values():
             self._selector.unregister(listening)
         self.close()
@@ -61,8 +63,8 @@ class OperatorPorts:
         while self._listening:
             self._listening.popitem()[1].close()
 
-    def kill_server(self) -> None:
-        """Kill the server, if it was started."""
-        if self._server is not None:
-            self._server.kill()
-            self._server.wait()
+    def kill_servers(self) -> None:
+        """Kill the servers that were started."""
+        for server in self._servers:
+            server.kill()
+            server.wait()

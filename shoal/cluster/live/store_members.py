@@ -6,11 +6,10 @@ within half a second, if they have a quorum.
 
 from __future__ import annotations
 
-import asyncio
 import sys
 import time
 
-from shoal.cluster.layout import etcd_address
+from shoal.cluster.layout import etcd_address, etcd_directory
 from shoal.cluster.live.etcd import EtcdFailed, EtcdMember, EtcdProcess
 from shoal.cluster.processes import identify_process
 from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster, ClusterError, etcd_member_name
@@ -27,40 +26,37 @@ class EtcdMemberSupervisor:
         members = [
             EtcdMember(
                 name=etcd_member_name(number),
-                directory=cluster.directory / ("etcd" if number == 1 else f"etcd-{number}"),
+                directory=etcd_directory(cluster, number),
                 client_port=ETCD_CLIENT_PORT,
                 peer_port=ETCD_PEER_PORT,
                 address=etcd_address(cluster.block, number),
                 certificates=cluster.certificate_directory
                 and cluster.certificate_directory / etcd_member_name(number),
                 saves_cpu=any(node.config.idle_pause_s for node in cluster.nodes),
+                is_durable=not cluster.is_temporary,
             )
             for number in range(1, cluster.etcd_members + 1)
         ]
-        self._processes = [EtcdProcess(member, members) for member in members]
+        self.processes = [EtcdProcess(member, members) for member in members]
         self._due: dict[int, float] = {}
         """When to restart each killed member, in time.monotonic() seconds."""
 
     def start(self) -> None:
         """Start all members. Raises EtcdFailed."""
-        for process in self._processes:
+        for process in self.processes:
             process.start()
         self._update_cluster_record()
 
-    async def wait_ready(self) -> None:
-        """Wait until all members are ready. Raises EtcdFailed."""
-        await asyncio.gather(*(process.wait_ready() for process in self._processes))
-
     def kill_member_temporarily(self, number: int, duration_s: float) -> None:
         """Kill a member, and schedule its restart after ``duration_s``. Raises ClusterError."""
-        count = len(self._processes)
+        count = len(self.processes)
         if count < 2:
             raise ClusterError("the store of this cluster has only one member")
         if not 1 <= number <= count:
             raise ClusterError(f"the store has no member {number}, only 1 to {count}")
         if not 0 < duration_s <= LOST_S_MAX:
             raise ClusterError(f"a member can be down for at most {LOST_S_MAX:g} s, not {duration_s:g}")
-        self._processes[number - 1].kill()
+        self.processes[number - 1].kill()
         self._due[number] = time.monotonic() + duration_s
         self._update_cluster_record()
 
@@ -78,7 +74,7 @@ class EtcdMemberSupervisor:
         now = time.monotonic()
         for number in [number for number, at in self._due.items() if at <= now]:
             try:
-                self._processes[number - 1].start()
+                self.processes[number - 1].start()
                 del self._due[number]
             except EtcdFailed as error:
                 print(f"member {number} of the store cannot start: {error}", file=sys.stderr, flush=True)
@@ -88,21 +84,16 @@ class EtcdMemberSupervisor:
     @property
     def has_quorum(self) -> bool:
         """Whether a majority of the members runs."""
-        return 2 * sum(process.pid is not None for process in self._processes) > len(self._processes)
+        return 2 * sum(process.pid is not None for process in self.processes) > len(self.processes)
 
     @property
     def seconds_until_restart(self) -> float | None:
         """The seconds until the next killed etcd member should restart; None if no restart is scheduled."""
         return max(0.0, min(self._due.values()) - time.monotonic()) if self._due else None
 
-    def kill_all(self) -> None:
-        """Kill all etcd members. They need no clean shutdown, as their data is deleted with the cluster."""
-        for process in self._processes:
-            process.kill()
-
     def _update_cluster_record(self) -> None:
         """Save the PIDs and the scheduled restart times of the etcd members in cluster.json."""
-        pids = [process.pid for process in self._processes]
+        pids = [process.pid for process in self.processes]
         self._cluster.etcd = [identify_process(pid) if pid is not None else None for pid in pids]
         ahead = time.time() - time.monotonic()
         self._cluster.lost_members = {number: at + ahead for number, at in self._due.items()}

@@ -6,6 +6,8 @@ starts the broker when they are ready, and waits for commands and for children t
 Nodes are forked after the imports, so each starts in milliseconds and they share memory. Forking is safe
 because there are no threads: this process never opens a gRPC channel or keeps an event loop running.
 
+SIGTERM stops the cluster as `shoal stop` does. After SIGINT, containers get only a second to exit.
+
 If this process dies, the nodes keep running; `shoal down` finds them by the record or by their environment.
 """
 
@@ -23,52 +25,31 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING
 
-from shoal.cluster.command import Command
+from shoal.cluster.command import GRACE_S_MAX, Command
 from shoal.cluster.deletion import delete_cluster_directory
+from shoal.cluster.layout import add_node_entries
 from shoal.cluster.live import fast_path, node_processes
 from shoal.cluster.live.broker import BrokerProcess
-from shoal.cluster.live.etcd import EtcdFailed
+from shoal.cluster.live.etcd import EtcdFailed, EtcdProcess
 from shoal.cluster.live.lease_expiry import DeadNodeLeaseRevoker
 from shoal.cluster.live.operator_ports import OperatorPorts
+from shoal.cluster.live.startup_progress import StartupProgressPipe
 from shoal.cluster.live.store_members import EtcdMemberSupervisor
 from shoal.cluster.live.supervisor_commands import SupervisorCommandServer
 from shoal.cluster.live.swarm_stores import PerSwarmEtcdSupervisor
+from shoal.cluster.locks import lock_cluster_directory
 from shoal.cluster.log_files import start_log_rotation
-from shoal.cluster.ownership import lock_cluster_directory
 from shoal.cluster.processes import fork, identify_process, send_signal
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load
+from shoal.cluster.stored_data import has_data
 from shoal.linux.syscalls import pidfd_open
+from shoal.node.config import LanNeighborAddresses
 from shoal.versions.code_digest import code_digest
 
 if TYPE_CHECKING:
     from shoal.node.edge.process import SupervisorOptions
 
-
-class StartupProgressPipe:
-    """A pipe through which a cluster's supervisor tells the waiting `shoal up` to reread cluster.json.
-
-    It is used only during startup, and is closed once all nodes are ready.
-    """
-
-    def __init__(self, descriptor: int) -> None:
-        self._descriptor: int | None = descriptor
-
-    def signal_cluster_state_changed(self, cluster: Cluster) -> None:
-        """Notify `shoal up` that cluster.json has changed, and close the pipe if all nodes are ready."""
-        if self._descriptor is not None:
-            with contextlib.suppress(OSError):  # `shoal up` has exited
-                os.write(self._descriptor, b".")
-            if all(entry.state == "ready" for entry in cluster.nodes):
-                self.close()
-
-    def close(self) -> None:
-        """Close this process's end of the pipe that reports startup progress to `shoal up`.
-
-        Forked children must call this too, because `shoal up` sees EOF only when every copy is closed.
-        """
-        if self._descriptor is not None:
-            os.close(self._descriptor)
-            self._descriptor = None
+SIGNALS = (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 
 
 class LiveClusterSupervisor:
@@ -86,6 +67,7 @@ class LiveClusterSupervisor:
         self.children: dict[int, NodeEntry] = {}
         self.leases = DeadNodeLeaseRevoker(self._close_inherited_descriptors)
         self.stopping = False
+        self.stops_gracefully = not cluster.is_temporary
 
     # -- starting ---------------------------------------------------------------------------------
 
@@ -98,29 +80,7 @@ class LiveClusterSupervisor:
         os.umask(0o077)  # only the cluster's user can read its files
         self._listen_for_commands_and_signals()
         try:
-            if self.cluster.tls:
-                from shoal.cluster.authority import create_credentials
-
-                create_credentials(self.cluster, time.time())
-            if self.store is not None:
-                self.store.start()
-                self.changes.signal_cluster_state_changed(self.cluster)
-            import shoal.node.edge.process  # noqa: F401 - imported once, before the nodes are forked
-
-            if self.cluster.code is None:
-                self.cluster.code = code_digest()  # while etcd starts
-            self.cluster.fast_path_process = identify_process(
-                fast_path.start_fast_path_process(self.cluster.directory, self._close_inherited_descriptors)
-            )
-
-            if self.store is not None:
-                asyncio.run(self.store.wait_ready())
-            gc.freeze()  # keeps imported objects shared after fork: the collector never writes to them
-            gc.enable()
-            for entry in self.cluster.nodes:
-                self._fork_agent(entry, self.cluster.nodes)
-            self._save_and_announce_cluster_state()
-            self.operator_ports.open()
+            self._start_all_processes()
             self._run_event_loop()
         except (ClusterError, EtcdFailed) as error:
             print(f"the cluster cannot start: {error}", file=sys.stderr, flush=True)
@@ -128,6 +88,43 @@ class LiveClusterSupervisor:
         finally:
             self._stop_all_processes()
         return 0
+
+    def _start_all_processes(self) -> None:
+        """Start the stores and the nodes, on the data that they have. Raises ClusterError, EtcdFailed."""
+        from shoal.cluster.authority import create_credentials, sync_credentials
+
+        cluster, is_resuming = self.cluster, has_data(self.cluster.directory)
+        if cluster.tls:
+            create_credentials(cluster, time.time())
+        if self.store is not None:
+            self.store.start()
+            self.changes.signal_cluster_state_changed(cluster)
+        self.swarm_stores.resume()
+        import shoal.node.edge.process  # noqa: F401 - imported once, before the nodes are forked
+
+        if cluster.code is None:
+            cluster.code = code_digest()  # while etcd starts
+        sync_credentials(cluster)
+        cluster.fast_path_process = identify_process(
+            fast_path.start_fast_path_process(cluster.directory, self._close_inherited_descriptors)
+        )
+        asyncio.run(self._wait_for_stores())
+        gc.freeze()  # keeps imported objects shared after fork: the collector never writes to them
+        gc.enable()
+        if is_resuming:
+            self.leases.revoke_leases_of_last_run(cluster)
+        for entry in cluster.nodes:
+            # In a cluster that has been used, other nodes may have left the swarm.
+            self._fork_agent(entry, [entry] if is_resuming else cluster.nodes)
+        self._save_and_announce_cluster_state()
+        self.operator_ports.open(cluster.nodes)
+
+    @property
+    def _etcd_processes(self) -> list[EtcdProcess]:
+        return [*(self.store.processes if self.store else ()), *self.swarm_stores.processes]
+
+    async def _wait_for_stores(self) -> None:
+        await asyncio.gather(*(process.wait_ready() for process in self._etcd_processes))
 
     def _listen_for_commands_and_signals(self) -> None:
         """Open the command socket, and route signals to the selector through a wakeup pipe."""
@@ -139,14 +136,14 @@ class LiveClusterSupervisor:
         os.set_blocking(writer, False)
         self.signals = reader
         signal.set_wakeup_fd(writer, warn_on_full_buffer=False)
-        for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+        for number in SIGNALS:
             signal.signal(number, lambda *_: None)
         self.selector.register(reader, selectors.EVENT_READ, self._handle_signals)
 
     def _fork_agent(self, entry: NodeEntry, members: list[NodeEntry]) -> None:
         """Fork the process for one node.
 
-        The child signals that it is ready by closing a pipe. If etcd has a quorum, the child first waits
+        The child signals that it is ready by writing to a pipe. If etcd has a quorum, the child first waits
         until it sees all of ``members`` in the swarm.
         """
         from shoal.cluster.wrong_host import WrongHostHintMiddleware
@@ -155,17 +152,28 @@ class LiveClusterSupervisor:
         has_store = self.store is not None and self.store.has_quorum
         awaited = tuple(member.config.name for member in members) if has_store else ()
         wrap_api = partial(WrongHostHintMiddleware, self.cluster.name, entry.config.name)
-        supervision = SupervisorOptions(os.getpid(), awaited, wrap_api)
+        supervision = SupervisorOptions(
+            os.getpid(),
+            awaited,
+            wrap_api,
+            is_durable=not self.cluster.is_temporary,
+            sigterm_grace_s=GRACE_S_MAX,
+            read_neighbors=partial(_read_neighbors, self.cluster.name, entry.config.name),
+        )
         entry.config.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         (entry.config.directory / node_processes.PAUSED).unlink(missing_ok=True)
         reader, writer = os.pipe()
-        pid = fork(lambda: self._run_agent_in_child(entry, supervision, reader, writer))
+        signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)  # or the child would pass its first signals to us
+        try:
+            pid = fork(lambda: self._run_agent_in_child(entry, supervision, reader, writer))
+        finally:
+            signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
         os.close(writer)
         entry.process, entry.state = identify_process(pid), "starting"
         self.children[pid] = entry
         self.leases.watch_node(entry.process, entry.config)
         self.selector.register(
-            reader, selectors.EVENT_READ, lambda: self._on_ready_pipe_closed(entry, pid, reader)
+            reader, selectors.EVENT_READ, lambda: self._on_ready_pipe_readable(entry, pid, reader)
         )
 
     def _run_agent_in_child(
@@ -176,14 +184,21 @@ class LiveClusterSupervisor:
 
         os.close(reader)
         signal.set_wakeup_fd(-1)
-        for number in (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+        for number in SIGNALS:
             signal.signal(number, signal.SIG_DFL)
+        signal.pthread_sigmask(signal.SIG_SETMASK, [signal.SIGHUP])  # until the node can add neighbors
         self._close_inherited_descriptors()
         lock_cluster_directory(self.cluster.directory)
         output = os.open(entry.config.directory / "output.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         os.dup2(output, 1)
         os.dup2(output, 2)
-        return run(entry.config, ready=lambda: os.close(ready), supervision=supervision)
+
+        def report_ready() -> None:
+            with contextlib.suppress(BrokenPipeError):  # the supervisor has died
+                os.write(ready, b".")
+            os.close(ready)
+
+        return run(entry.config, ready=report_ready, supervision=supervision)
 
     def _close_inherited_descriptors(self) -> None:
         """Close the supervisor's file descriptors in a forked child."""
@@ -192,15 +207,16 @@ class LiveClusterSupervisor:
         self.selector.close()
         self.changes.close()
 
-    def _on_ready_pipe_closed(self, entry: NodeEntry, pid: int, reader: int) -> None:
-        """Mark a node as ready when it closes its readiness pipe, unless the process ``pid`` has exited.
+    def _on_ready_pipe_readable(self, entry: NodeEntry, pid: int, reader: int) -> None:
+        """Mark a node as ready if it has written to its pipe, unless the process ``pid`` has exited.
 
         Once all nodes are ready, start the MQTT broker.
         """
         self.selector.unregister(reader)
+        is_ready = bool(os.read(reader, 1))
         os.close(reader)
         self._reap_agents()
-        if entry.process is not None and entry.process.pid == pid:
+        if is_ready and entry.process is not None and entry.process.pid == pid:
             entry.state = "ready"
         self._save_and_announce_cluster_state()
         if self.broker is not None and all(node.state == "ready" for node in self.cluster.nodes):
@@ -221,6 +237,8 @@ class LiveClusterSupervisor:
         for number in os.read(self.signals, 4096):
             if number in (signal.SIGTERM, signal.SIGINT):
                 self.stopping = True
+            if number == signal.SIGINT:
+                self.stops_gracefully = False
         self._reap_agents()
         if not self.stopping:
             self.leases.start_due_revocations()
@@ -255,6 +273,8 @@ class LiveClusterSupervisor:
                 self.swarm_stores.kill_and_delete_store(command.store)
             case "stop":
                 self.stopping = True
+            case "add-nodes":
+                self._add_agents(command.nodes, command.managers)
             case "restart":
                 self._restart_agent(self.cluster.node_by_name(command.node))
             case "kill" | "pause" | "resume" | "wait" | "save" | "rewind":
@@ -270,14 +290,33 @@ class LiveClusterSupervisor:
     def _is_command_done(self, command: Command) -> bool:
         """Return whether a supervisor command has finished.
 
-        A "restart" finishes when the node is ready or has died. All other commands finish immediately.
+        A command that starts nodes finishes when they are ready or have died, and any other immediately.
         """
+        if command.command == "add-nodes":
+            return all(entry.state != "starting" for entry in self.cluster.nodes)
         return command.command != "restart" or self.cluster.node_by_name(command.node).state != "starting"
+
+    def _add_agents(self, nodes: int, managers: int) -> None:
+        """Grow the cluster to ``nodes`` nodes, and tell the running nodes about their new neighbors."""
+        from shoal.cluster.authority import create_credentials, sync_credentials
+
+        cluster, count = self.cluster, len(self.cluster.nodes)
+        add_node_entries(cluster, nodes, managers)
+        if cluster.tls:
+            create_credentials(cluster, time.time())
+            sync_credentials(cluster)
+        cluster.save_record()
+        for entry in cluster.nodes[:count]:
+            send_signal(entry.process, signal.SIGHUP)
+        for entry in cluster.nodes[count:]:
+            self._fork_agent(entry, [entry])
+        self._save_and_announce_cluster_state()
+        self.operator_ports.open(cluster.nodes[count:])
 
     def _restart_agent(self, entry: NodeEntry) -> None:
         """Stop a node's process if it is running, and fork a new process for the node."""
         if entry.process is not None:
-            if left := node_processes.stop(entry):
+            if left := node_processes.stop(entry, number=signal.SIGINT):
                 raise ClusterError(f"{entry.config.name} does not stop (process {left[0].pid}): try again")
             self._reap_agents()
         self.leases.start_due_revocations()
@@ -288,13 +327,18 @@ class LiveClusterSupervisor:
 
     def _stop_all_processes(self) -> None:
         """Stop the cluster's nodes first, and then etcd, the MQTT broker and the helper processes."""
-        self.operator_ports.kill_server()
-        node_processes.stop(*self.cluster.nodes)
+        self.operator_ports.kill_servers()
+        if self.stops_gracefully:
+            node_processes.stop(*self.cluster.nodes, grace_s=GRACE_S_MAX)
+        else:
+            node_processes.stop(*self.cluster.nodes, number=signal.SIGINT)
         self._reap_agents()
         self.leases.kill_revoker_processes()
-        if self.store is not None:
-            self.store.kill_all()
-        self.swarm_stores.kill_all()
+        for process in self._etcd_processes:
+            if self.stops_gracefully:
+                process.stop()
+            else:
+                process.kill()
         if self.broker is not None:
             self.broker.kill()
         send_signal(self.cluster.fast_path_process, signal.SIGKILL)
@@ -302,6 +346,11 @@ class LiveClusterSupervisor:
         os.waitpid(self.log_rotation, 0)
         with contextlib.suppress(FileNotFoundError):
             self.cluster.command_socket.unlink()
+
+
+def _read_neighbors(name: str, node: str) -> dict[str, LanNeighborAddresses]:
+    cluster = load(name)
+    return cluster.node_by_name(node).config.neighbors if cluster else {}
 
 
 def main() -> int:
@@ -318,7 +367,7 @@ def main() -> int:
     supervisor = LiveClusterSupervisor(cluster, int(sys.argv[2]))
     if not sys.argv[3:]:
         return supervisor.run()
-    code, cluster.code = 0, ""
+    code = 0
     try:
         owner = pidfd_open(int(sys.argv[3]))
     except ProcessLookupError:

@@ -8,13 +8,12 @@ from __future__ import annotations
 import shutil
 import time
 
+from shoal.cluster.layout import FIRST_SWARM_STORE, swarm_store_directory
 from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
 from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster, ClusterError
 from shoal.kvstore.etcd_connection import SERVER_NAME
 
 SWARMS_MAX = 40
-FIRST = 201
-"""The last octet of the first store's address. Nodes use lower ones, extra etcd members higher ones."""
 
 
 class PerSwarmEtcdSupervisor:
@@ -25,23 +24,40 @@ class PerSwarmEtcdSupervisor:
         self._running: dict[str, EtcdProcess] = {}
         """The running etcd processes, keyed by client address, such as "127.0.5.201:2379"."""
 
+    @property
+    def processes(self) -> list[EtcdProcess]:
+        """The etcd process of each swarm."""
+        return list(self._running.values())
+
+    def resume(self) -> None:
+        """Start the etcd of each swarm that the cluster had when it stopped. Raises EtcdFailed."""
+        for endpoint in self._cluster.formed:
+            self._running[endpoint] = EtcdProcess(self._etcd_member(endpoint))
+            self._running[endpoint].start()
+
     def start(self) -> str:
         """Start an empty etcd for a new swarm, and return its address. Raises ClusterError, EtcdFailed."""
-        for number in range(1, SWARMS_MAX + 1):
-            member = self._etcd_member(number)
+        for last_octet in range(FIRST_SWARM_STORE, FIRST_SWARM_STORE + SWARMS_MAX):
+            member = self._etcd_member(f"127.0.{self._cluster.block}.{last_octet}:{ETCD_CLIENT_PORT}")
             if member.client_endpoint not in self._running:
                 break
         else:
             raise ClusterError(f"a cluster has at most {SWARMS_MAX} swarms: leave one of them first")
-        if member.certificates is not None and not member.certificates.exists():
-            from shoal.cluster.authority import CLOCK_BACK_S, issue_certificate
+        shutil.rmtree(member.directory, ignore_errors=True)  # a crash may have interrupted its deletion
+        if member.certificates is not None:
+            from shoal.cluster.authority import CLOCK_BACK_S, issue_certificate, sync_credentials
             from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, CertificateSubject
 
             assert self._cluster.certificate_directory is not None
             subject = CertificateSubject(member.name, "store", (SERVER_NAME,), (member.address, "127.0.0.1"))
             issue_certificate(
-                self._cluster.certificate_directory, subject, time.time() - CLOCK_BACK_S, AUTHORITY_DAYS
+                self._cluster.certificate_directory,
+                subject,
+                time.time() - CLOCK_BACK_S,
+                AUTHORITY_DAYS,
+                replace=True,
             )
+            sync_credentials(self._cluster)
         process = EtcdProcess(member)
         process.start()
         self._running[member.client_endpoint] = process
@@ -52,26 +68,23 @@ class PerSwarmEtcdSupervisor:
         """Kill the etcd process that listens at ``address``, if there is one, and delete its data."""
         if (process := self._running.pop(address, None)) is not None:
             process.kill()
-            shutil.rmtree(process.member.directory, ignore_errors=True)
             self._update_cluster_record()
-
-    def kill_all(self) -> None:
-        """Kill the etcd processes of all swarms. Their data stays on disk until the cluster is deleted."""
-        for process in self._running.values():
-            process.kill()
+            shutil.rmtree(process.member.directory, ignore_errors=True)
 
     def _update_cluster_record(self) -> None:
         """Save the addresses of the running swarm stores in the cluster's file cluster.json."""
         self._cluster.formed = list(self._running)
         self._cluster.save_record()
 
-    def _etcd_member(self, number: int) -> EtcdMember:
-        name = f"swarm-{number}"
+    def _etcd_member(self, endpoint: str) -> EtcdMember:
+        directory = swarm_store_directory(self._cluster, endpoint)
+        name = directory.name
         return EtcdMember(
             name=name,
-            directory=self._cluster.directory / name,
+            directory=directory,
             client_port=ETCD_CLIENT_PORT,
             peer_port=ETCD_PEER_PORT,
-            address=f"127.0.{self._cluster.block}.{FIRST + number - 1}",
+            address=endpoint.partition(":")[0],
+            is_durable=not self._cluster.is_temporary,
             certificates=self._cluster.certificate_directory and self._cluster.certificate_directory / name,
         )

@@ -52,7 +52,7 @@ class SimulationDriver:
         """Create the simulation, and restore its state by replaying the recorded ``entries``.
 
         Set ``is_script`` if the client is a script rather than a person: waiting for a program to exit is
-        then fast-forwarded. The callback ``record`` is called after each input with the entries to save; its
+        then fast-forwarded. The callback ``record`` is called with each new batch of entries to save; its
         first call includes the replayed entries.
 
         Raises ReplayDiverged, ConfigError, ScenarioError, Failed.
@@ -93,11 +93,15 @@ class SimulationDriver:
         An input that raises an exception is not recorded.
         """
         result = self.call_in_simulation(self.simulation.apply_input, new_input)
-        self._record(*self.simulation.entries)
-        self.simulation.entries.clear()
+        self._record_new_entries()
         self._last_input_at = time.monotonic()
         self._wake_up.set()
         return result
+
+    def _record_new_entries(self) -> None:
+        if self.simulation.entries:
+            self._record(*self.simulation.entries)
+            self.simulation.entries.clear()
 
     async def advance_virtual_time(self, seconds: float) -> None:
         """Advance virtual time by ``seconds``."""
@@ -130,6 +134,7 @@ class SimulationDriver:
         self.call_in_simulation(
             self.simulation.advance_time, seconds, lambda: self.simulation.time_advance_urgency < demand
         )
+        self._record_new_entries()  # before a client gets its answer, so that a replay reaches that answer
 
     def hang_up(self) -> None:
         """Disconnect all clients of the simulation, by signalling the end of their output."""

@@ -16,6 +16,7 @@ from shoal.cluster.record import (
     require_running_cluster,
 )
 from shoal.cluster.simulated import recording
+from shoal.cluster.supervisor_process import start_supervisor
 
 START = "start"
 """The checkpoint that every cluster saves automatically when it starts."""
@@ -28,17 +29,13 @@ def start(name: str, initial: recording.InitialState) -> Cluster:
     """Start a simulated cluster; return when its nodes answer. Raises ClusterError."""
     options = ClusterOptions(name, initial.nodes, initial.managers, settings=initial.settings)
     nodes = build_node_entries(options, 0)  # the supervisor gives them the addresses of its world
-    lifecycle.remove_dead_cluster(name)
     cluster = Cluster(
         name=name, directory=cluster_directory_path(name), block=NO_BLOCK, swarm=initial.swarm, nodes=nodes
     )
-    cluster.make_directory()
-    try:
+    with lifecycle.claim_new_cluster(name):
+        cluster.save_record()
         recording.create_recording_file(cluster.directory / RECORDING, initial)
-    except OSError:
-        lifecycle.stop(name)
-        raise
-    return lifecycle.start_supervisor(cluster, "shoal.cluster.simulated.supervisor", lambda _: None)
+        return start_supervisor(cluster, lifecycle.SIMULATED_SUPERVISOR, lambda _: None)
 
 
 def require_simulated_cluster(name: str) -> Cluster:

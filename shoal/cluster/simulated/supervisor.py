@@ -13,18 +13,16 @@ from __future__ import annotations
 import asyncio
 import gc
 import os
-import shutil
 import signal
 import sys
 from contextlib import AsyncExitStack, closing
-from functools import partial
 from pathlib import Path
 
 import msgspec
 from msgspec.structs import replace
 
 from shoal.cluster.command import COMMAND_BYTES_MAX, Command, parse_supervisor_command
-from shoal.cluster.ownership import lock_cluster_directory
+from shoal.cluster.locks import lock_cluster_directory
 from shoal.cluster.processes import identify_process
 from shoal.cluster.record import (
     RECORDING,
@@ -33,13 +31,14 @@ from shoal.cluster.record import (
     Cluster,
     ClusterError,
     NodeEntry,
-    require_running_cluster,
+    require_cluster,
 )
 from shoal.cluster.simulated import grpc_services, recording
 from shoal.cluster.simulated.driver import SimulationDriver
 from shoal.cluster.simulated.engine_sockets import SimulatedEngineApiProxy
 from shoal.cluster.simulated.lifecycle import SAVED_MAX, START, checkpoint_names, checkpoint_path
 from shoal.cluster.wrong_host import WrongHostHintMiddleware
+from shoal.machine import durable_files
 from shoal.node.edge.http.engine_server import HttpServer
 from shoal.node.edge.sockets import unix_socket
 from shoal.node.edge.telemetry.event_log import TelemetryEventLogger
@@ -69,10 +68,12 @@ class SimulatedClusterSupervisor:
         self._cluster.supervisor = identify_process(os.getpid())
         listening = unix_socket.listen(self._cluster.command_socket)
         await self._start_from_recording(self._recording)
-        self._save_checkpoint(START)
+        if START not in checkpoint_names(self._cluster):
+            self._save_checkpoint(START)
         with closing(await asyncio.start_unix_server(self._handle_command_connection, sock=listening)):
             os.close(ready)
             await self._stopping.wait()
+        self._driver.apply_and_record_input(recording.Mark())  # it resumes at this virtual time
         await self._stop_simulation()
 
     async def _start_from_recording(self, path: Path, *, is_rewind: bool = False) -> None:
@@ -82,14 +83,11 @@ class SimulatedClusterSupervisor:
         OSError.
         """
         initial, entries = recording.read(path)
-        driver = SimulationDriver(
-            initial, entries, partial(recording.append, self._recording), is_script=False
-        )
+        driver = SimulationDriver(initial, entries, self._record, is_script=False)
         if is_rewind:  # only now, so that the cluster goes on if the replay fails
             await self._stop_simulation()
         self._driver = driver
-        recording.create_recording_file(self._recording, initial)
-        driver.apply_and_record_input(recording.Mark())  # writes all entries anew, in today's format
+        self._rewrite_recording(initial)
         world = driver.simulation.world
         self._logs: dict[str, TelemetryEventLogger] = {}
         for entry in self._cluster.nodes:
@@ -113,6 +111,19 @@ class SimulatedClusterSupervisor:
         self._driving = asyncio.create_task(driver.advance_while_clients_wait())
         self._driving.add_done_callback(lambda task: None if task.cancelled() else self._stopping.set())
         self._cluster.save_record()
+
+    def _record(self, *entries: recording.Timed) -> None:
+        recording.append(self._recording, *entries)
+        if any(isinstance(entry, recording.Answered | recording.Mark) for _, entry in entries):
+            durable_files.sync(self._recording)
+
+    def _rewrite_recording(self, initial: recording.InitialState) -> None:
+        """Write all entries anew, in today's format. The old file stays until the new file is complete."""
+        final = self._cluster.directory / RECORDING
+        self._recording = final.with_suffix(".new")
+        recording.create_recording_file(self._recording, initial)
+        self._driver.apply_and_record_input(recording.Mark())
+        self._recording = self._recording.replace(final)
 
     async def _stop_simulation(self) -> None:
         if not self._driving.cancel():
@@ -202,7 +213,7 @@ class SimulatedClusterSupervisor:
         if path.exists():
             recording.check_recording_format_version(path)
         path.parent.mkdir(exist_ok=True)
-        shutil.copyfile(self._recording, path)
+        durable_files.replace_file(path, self._recording.read_bytes())
 
 
 def main() -> int:
@@ -214,7 +225,7 @@ def main() -> int:
     os.chdir("/")
     gc.freeze()
     try:
-        asyncio.run(SimulatedClusterSupervisor(require_running_cluster(sys.argv[1])).run(int(sys.argv[2])))
+        asyncio.run(SimulatedClusterSupervisor(require_cluster(sys.argv[1])).run(int(sys.argv[2])))
     except (ClusterError, NodeError, OSError) as error:
         print(error, file=sys.stderr)
         return 1

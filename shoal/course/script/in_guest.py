@@ -52,7 +52,9 @@ def serve(device: GuestToHostConnection) -> None:
     python = {"python": SYSTEM_PYTHON} if os.path.exists(SYSTEM_PYTHON) else {}
     settings = {"idle_pause_s": str(IDLE_PAUSE_S)} | asked.cluster.settings | python
     # Ports are published at the same addresses as on the student's own cluster.
-    options = ClusterOptions("default", asked.cluster.nodes, settings=settings, block=0, broker="")
+    options = ClusterOptions(
+        "default", asked.cluster.nodes, settings=settings, block=0, broker="", temporary=True
+    )
     try:
         lifecycle.start(options, lambda _: None)
         asyncio.run(_run_and_check(device, asked, options.name))

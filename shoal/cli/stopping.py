@@ -1,0 +1,59 @@
+"""Stops or deletes a cluster, and tells the user what became of its data."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+
+import click
+
+from shoal.advice.suggestions import suggested_command
+from shoal.cli.in_container import compose_hosts
+from shoal.cli.output import print_next_step
+from shoal.cluster import lifecycle
+from shoal.cluster.record import Cluster, ClusterError, cluster_directory_path, stopped_advice
+from shoal.cluster.stored_data import volume_names
+
+VOLUMES_SHOWN_MAX = 10
+
+
+def stop_and_report(cluster: Cluster) -> None:
+    """Stop a cluster and keep it. Raises ClusterError."""
+    name = cluster.name
+    if compose_hosts.is_connected(name):
+        raise ClusterError('Docker Compose runs these hosts: leave the console and run "docker compose stop"')
+    if cluster.is_remote:
+        raise ClusterError(
+            f'cluster "{name}" runs on other machines: stop its hosts there, or disconnect from it with '
+            f'"{suggested_command("down", name)}"'
+        )
+    if cluster.is_temporary:
+        raise ClusterError(
+            f'cluster "{name}" serves a single run, and cannot be kept: end that run, or delete the cluster '
+            f'with "{suggested_command("down", name)}"'
+        )
+    if not cluster.is_stopped:
+        with suppress(OSError):  # the cluster must stop also if its terminal has been closed
+            click.echo(f"Stopping cluster {name} and its containers ...", err=True)
+    lifecycle.halt(name)
+    click.echo(f"Cluster {name} is stopped, and keeps its data: {stopped_advice(name)}.", err=True)
+    suggest_unsetting_docker_host(name)
+
+
+def describe_deletion(name: str) -> str:
+    """Return the message that reports a cluster's deletion. Call it while the cluster still exists."""
+    volumes = volume_names(cluster_directory_path(name))
+    text = f"Deleted cluster {name}, with its containers, images, networks, services, secrets and volumes."
+    if volumes:
+        text += f"\nThe volumes were: {', '.join(volumes[:VOLUMES_SHOWN_MAX])}"
+    if len(volumes) > VOLUMES_SHOWN_MAX:
+        text += f", and {len(volumes) - VOLUMES_SHOWN_MAX} more"
+    return text
+
+
+def suggest_unsetting_docker_host(name: str) -> None:
+    """Say how to return to the user's own engine, if the docker command points at this cluster."""
+    if os.environ.get("DOCKER_HOST", "").startswith(f"unix://{cluster_directory_path(name)}/"):
+        print_next_step(
+            f'eval "$({suggested_command("env --unset")})"', "docker commands in this terminal still go to it"
+        )
