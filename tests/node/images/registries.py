@@ -31,7 +31,7 @@ def settings(folder: Path, address: str, **http: Any) -> dict[str, Any]:
 
 
 @contextlib.contextmanager
-def real_registry(folder: Path, *, has_password: bool = False) -> Iterator[str]:
+def real_registry(folder: Path, *, has_password: bool = False, program: Path | None = None) -> Iterator[str]:
     """Yield its host:port."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         address = f"127.0.0.1:{free.getsockname()[1]}"
@@ -42,7 +42,7 @@ def real_registry(folder: Path, *, has_password: bool = False) -> Iterator[str]:
     with (
         (folder / "log").open("w") as log,
         subprocess.Popen(
-            [need_command("docker-registry", "docker-registry"), "serve", folder / "settings"],
+            [program or need_command("docker-registry", "docker-registry"), "serve", folder / "settings"],
             stdout=log,
             stderr=log,
         ) as process,
