@@ -302,7 +302,7 @@ class Agent:
         find = self.controller.find
         self.volumes = volumes = Volumes(self.own, runtimes, self.events, clock, rng, self.config)
         self.supervisor = ContainerSupervisor(
-            records, instances, sandboxes, volumes, self.events, clock, rng, self.tasks
+            records, instances, sandboxes, volumes, self.events, clock, rng, self.tasks, self.telemetry
         )
         self.images = Images(self.own, deps.content, self.events)
         self.transfers = ImageTransferManager(self.images, deps.content, None, self.telemetry)

@@ -133,6 +133,7 @@ class ContainerRecordStore:
             status="running",
             exit_code=0,
             error="",
+            obstacle="",
             out_of_memory=False,
             pid=pid,
             ports=ports,

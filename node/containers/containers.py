@@ -139,6 +139,7 @@ class Containers:
             links=links,
             mounts=mounts,
         )
+        warnings = [*await runtime.warnings_for(container), *warnings]
         new_volumes = await self._records.add(container, volumes)
         await self._volumes.create_volume_directories(new_volumes)
         self._supervisor.emit(container, "create")

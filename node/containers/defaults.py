@@ -199,6 +199,7 @@ def with_image_defaults(spec: ContainerSpec, image: ImageConfig) -> ContainerSpe
         environment=(*spec.environment, *inherited),
         exposed_ports=tuple(dict.fromkeys((*spec.exposed_ports, *ports))),
         user=spec.user or image.user,
+        is_user_given=bool(spec.user) and BUILD_LABEL not in spec.labels,
         working_directory=spec.working_directory or image.working_directory,
         labels={key: value for key, value in image.labels.items() if key != BUILD_LABEL} | spec.labels,
         stop_signal=spec.stop_signal or image.stop_signal,

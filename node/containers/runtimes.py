@@ -78,7 +78,7 @@ class Runtimes:
                 except InvalidParameter as refusal:
                     error = refusal
             if error is None:
-                return runtime, f"{NO_REAL_PROGRAMS}: {first_error}" if first_error else runtime.notice
+                return runtime, f"{NO_REAL_PROGRAMS}: {first_error}" if first_error else ""
             first_error = first_error or error
         raise InvalidParameter(f"cannot run the image {image.name}: {first_error}")
 

@@ -6,7 +6,6 @@ from collections.abc import Iterable
 from weakref import WeakKeyDictionary
 
 from ..interfaces import Telemetry
-from ..model.output import STDERR, STDOUT
 from ..runtime.console import Console
 from .audit import IneffectiveChange, Occasion
 
@@ -53,5 +52,4 @@ class IneffectiveChangeLog:
         self._reported.append(text)
         self._telemetry.emit("host.change_ineffective", change=text)  # the node's log survives a kill
         for console, is_terminal in (self._running or self._last).items():
-            line = f"shoal: {text}".encode() + (b"\r\n" if is_terminal else b"\n")
-            console.write(STDOUT if is_terminal else STDERR, line)
+            console.write_notice(text, is_terminal=is_terminal)

@@ -59,6 +59,8 @@ class ContainerSpec(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tru
     environment: tuple[str, ...] = ()
     working_directory: str = ""
     user: str = ""
+    is_user_given: bool = False
+    """Whether ``user`` is from `--user`, and not from the image."""
     hostname: str = ""
     domainname: str = ""
     tty: bool = False
@@ -103,6 +105,8 @@ class ContainerState(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
     status: Status = "created"
     exit_code: int = 0
     error: str = ""
+    obstacle: str = ""
+    """What this machine had denied the program, if its last run has failed (containers/obstacles.py)."""
     out_of_memory: bool = False
     """Whether the OOM killer killed one of its processes."""
     pid: int = 0
@@ -113,6 +117,11 @@ class ContainerState(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
     """The ports that it publishes while it runs."""
     stopped_by_user: bool = False
     """Set by `docker stop` or `kill`. With unless-stopped, it then stays stopped when the node restarts."""
+
+    @property
+    def has_run(self) -> bool:
+        """Whether the container has ever started."""
+        return self.started != ContainerState().started
 
 
 class LegacyLinkRecord(msgspec.Struct, frozen=True, kw_only=True):

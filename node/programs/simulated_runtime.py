@@ -226,7 +226,6 @@ class SimulatedRuntime:
     name = "simulated"
     limits: Sequence[Limit] = ("memory", "cpu", "cpuset", "pids")
     security_options: Sequence[str] = ()
-    notice = ""
 
     def __init__(
         self,
@@ -252,6 +251,9 @@ class SimulatedRuntime:
         """Gets the container, and the arguments of ``SharedStubContainerState.report_gap``."""
         self.sends_super_frames = False
         """Whether the TCP stacks of its containers send super-frames (node/stack/tcp/protocol.py)."""
+
+    async def warnings_for(self, container: ContainerRecord) -> Sequence[str]:
+        return ()
 
     async def unavailable_error(self, image: Image, mounts: Sequence[MountPoint]) -> NodeError | None:
         if not image.is_simulated:

@@ -223,6 +223,11 @@ class Console:
         for reader in list(self._readers):
             await reader.wait_until_drained()
 
+    def write_notice(self, text: str, *, is_terminal: bool) -> None:
+        """Add a line from Shoal itself to the program's output."""
+        line = f"shoal: {text}".encode(errors="replace") + (b"\r\n" if is_terminal else b"\n")
+        self.write(STDOUT if is_terminal else STDERR, line)
+
     def flush_and_close_readers(self) -> None:
         """Handle the program's exit: log any unterminated last line, and close all readers."""
         now = format_rfc3339(self._clock.wall())

@@ -13,7 +13,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping, Se
 from dataclasses import dataclass, field
 from typing import Literal, Protocol
 
-from ..errors import InvalidParameter, NodeError
+from ..errors import Failed, InvalidParameter, NodeError
 from ..model.container import ContainerRecord, ContainerSpec, DockerTopRow, ExecSpec
 from ..model.mount import MountPoint, VolumeRecord
 from ..stack.sandbox import Sandbox
@@ -36,6 +36,10 @@ class NotExecutable(InvalidParameter):
         super().__init__(message)
         self.exists = exists
         """It is a directory, or a file without the permission."""
+
+
+class Obstructed(Failed):
+    """The program cannot start because of an obstacle: this machine denies what Docker would allow."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,6 +146,8 @@ class ProgramSpec:
     console: Console
     on_oom_kill: Callable[[], object] = lambda: None
     """Called when the OOM killer has killed a process, and the main program runs on."""
+    on_obstacle: Callable[[str], None] = lambda obstacle: None
+    """Called with the description of an obstacle of this machine, at which the program may fail."""
     pid_namespace_of: Task | None
     """The task of another container whose PID namespace it joins; None for a namespace of its own."""
 
@@ -223,9 +229,8 @@ class Runtime(Protocol):
     def volumes(self) -> VolumeStorage:
         """The storage of the Docker volumes that this runtime's containers mount."""
 
-    @property
-    def notice(self) -> str:
-        """A message for users about how this runtime works on this machine; "" if there is none."""
+    async def warnings_for(self, container: ContainerRecord) -> Sequence[str]:
+        """Say what a new container cannot do on this machine, each with the remedy. Raises NodeError."""
 
     async def unavailable_error(self, image: Image, mounts: Sequence[MountPoint]) -> NodeError | None:
         """Return an error if this runtime cannot run an image with these mounts, or None if it can.

@@ -33,7 +33,11 @@ def intercept_sync_syscalls() -> int:
 
     Return the listener descriptor, on which the supervisor receives the calls. Raises OSError.
     """
-    program = seccomp.build_user_notification_filter(_CALLS)
+    return add_listener(seccomp.build_user_notification_filter(_CALLS))
+
+
+def add_listener(program: bytes) -> int:
+    """Install a seccomp filter that hands calls to a supervisor, and return its listener. Raises OSError."""
     try:
         return syscalls.add_seccomp_listener(program, _NEW_LISTENER | _WAIT_KILLABLE)
     except OSError as error:

@@ -85,6 +85,30 @@ def build_user_notification_filter(calls: Mapping[int, Sequence[int]]) -> bytes:
     return b"".join((*program, _bpf_instruction(_RETURN, _RET_ALLOW)))
 
 
+def build_unusual_argument_filter(calls: Mapping[int, Sequence[int]], usual: Sequence[int]) -> bytes:
+    """Return a seccomp BPF program that hands a call to a supervisor if an argument is not in ``usual``.
+
+    ``calls`` maps this machine's numbers of calls to the positions of 32-bit arguments. A call without
+    positions is always handed over. Raises OSError for an unknown processor.
+    """
+    allow, notify = _bpf_instruction(_RETURN, _RET_ALLOW), _bpf_instruction(_RETURN, _RET_USER_NOTIF)
+    program = [
+        _bpf_instruction(_LOAD, _ARCHITECTURE),
+        _bpf_return_unless(_syscall_numbers()["architecture"], _RET_ALLOW),
+        _bpf_instruction(_LOAD, _NUMBER),
+    ]
+    skip_next_if_usual = [
+        _bpf_instruction(_IF_EQUAL, value, len(usual) - index) for index, value in enumerate(usual)
+    ]
+    for number, positions in calls.items():
+        rules = []
+        for position in positions:
+            rules += [_bpf_instruction(_LOAD, _FIRST_ARGUMENT + 8 * position), *skip_next_if_usual, notify]
+        rules.append(allow if positions else notify)
+        program += [_bpf_instruction(_IF_EQUAL, number, 0, len(rules)), *rules]
+    return b"".join((*program, allow))
+
+
 def _syscall_numbers() -> dict[str, int]:
     if (machine := os.uname().machine) not in _NUMBERS:
         raise OSError(errno.ENOSYS, f"jails for submissions need x86_64 or aarch64, not {machine}")

@@ -187,7 +187,7 @@ def _state_json(shown: ContainerDetails) -> dict[str, Any]:
         "Dead": state.status == "dead",
         "Pid": state.pid,
         "ExitCode": state.exit_code,
-        "Error": state.error,
+        "Error": state.error or state.obstacle,
         "StartedAt": state.started,
         "FinishedAt": state.finished,
         **({"Health": _health_json(shown.health)} if shown.health else {}),

@@ -3,6 +3,7 @@
 Each row below shows a path in that directory and what it is used for:
 
     layer-DIGEST/      files/ to mount, the original blob, layer.json. Complete and immutable
+                       files-UID-GID/ is added for containers with the user's own id (oci/own_id.py)
     download-DIGEST/   a partly downloaded blob
     mount-DIGEST/      the files of a RUN --mount=type=cache
     work-NAME/         temporary files of one pull or build

@@ -20,7 +20,7 @@ from typing import IO, Literal, TypedDict
 from shoal.linux import syscalls
 
 from ...runtime import users
-from . import files
+from . import files, own_id
 
 Change = Literal["changed", "added", "deleted"]
 KERNEL_FOLDERS = ("/dev", "/proc", "/sys")
@@ -64,7 +64,9 @@ def enter_container_root(
             if is_read_only:
                 syscalls.make_read_only(syscalls.open_in_root(opened, destination, syscalls.O_PATH))
         os.close(lock)
-    chroot_into(root)
+    os.chdir(root)  # another user namespace may not look into the process
+    own_id.enter_user_namespace(directory)
+    chroot_into(".")
 
 
 def _claim_work_directory(directory: str) -> str:

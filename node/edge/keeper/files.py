@@ -190,28 +190,46 @@ def complete_oci_config(config: str, network: str, place: str) -> None:
     for number, mount in enumerate(indirect):
         _stage_mount_source(mount, f"{place}.{number}")
     sysfs = next((mount for mount in content["mounts"] if mount["type"] == "sysfs"), None)
-    if sysfs is not None and os.path.ismount("/sys") and os.statvfs("/sys").f_flag & os.ST_RDONLY:
+    owns_network = "uidMappings" not in content["linux"]
+    is_sys_locked = os.path.ismount("/sys") and os.statvfs("/sys").f_flag & os.ST_RDONLY
+    if sysfs is not None and (is_sys_locked or not owns_network):
         _stage_sysfs(sysfs, network, f"{place}.{len(indirect)}")
+    if not owns_network:
+        _apply_network_sysctls(content["linux"]["sysctl"], network)
     _make_working_directory(content)
     file.write_text(json.dumps(content))
+
+
+@contextlib.contextmanager
+def _inside_network(network: str) -> Iterator[None]:
+    with open("/proc/thread-self/ns/net", "rb") as own, open(network, "rb") as wanted:
+        syscalls.setns(wanted.fileno(), syscalls.CLONE_NEWNET)
+        try:
+            yield
+        finally:
+            syscalls.setns(own.fileno(), syscalls.CLONE_NEWNET)
+
+
+def _apply_network_sysctls(sysctls: dict[str, str], network: str) -> None:
+    """Apply and remove the network's entries of ``sysctls``, which crun may not write (own_id.py)."""
+    with _inside_network(network):
+        for key in [key for key in sysctls if key.startswith(("net.", "net/"))]:
+            Path("/proc/sys", key.replace(".", "/")).write_text(sysctls.pop(key))
 
 
 def _stage_sysfs(mount: dict[str, Any], network: str, place: str) -> None:
     """Mount a read-only sysfs of the network namespace at ``place``, for crun to bind.
 
-    Where /sys is read-only, as in Docker, the kernel refuses crun's own mount. crun would then bind this
-    machine's /sys, which lists the wrong network interfaces.
+    Where /sys is read-only, as in Docker, or in an inner user namespace, the kernel refuses crun's own mount.
+    crun would then bind this machine's /sys, which lists the wrong network interfaces.
     """
     os.mkdir(place)
     flags = syscalls.MS_RDONLY | syscalls.MS_NOSUID | syscalls.MS_NODEV | syscalls.MS_NOEXEC
-    with open("/proc/thread-self/ns/net", "rb") as own, open(network, "rb") as wanted:
-        syscalls.setns(wanted.fileno(), syscalls.CLONE_NEWNET)
+    with _inside_network(network):
         try:
             syscalls.mount("sysfs", place, "sysfs", flags)
         except PermissionError:
             return  # parts of /sys are hidden, so only crun's way is left
-        finally:
-            syscalls.setns(own.fileno(), syscalls.CLONE_NEWNET)
     mount.update(type="bind", source=place, options=["bind", "ro", "nosuid", "nodev", "noexec"])
 
 

@@ -1,11 +1,11 @@
-"""The keeper's requests for image layers. Each runs in a chrooted child process (archives.chroot_into)."""
+"""The keeper's requests for image layers. Each runs in a child process, chrooted if it reads an archive."""
 
 from __future__ import annotations
 
 import io
 import os
 
-from . import archives
+from . import archives, own_id
 from .archives import ContainerRootfsSpec
 from .messages import ReplySender
 from .programs import ContainerProcessManager
@@ -40,10 +40,21 @@ class LayerRequestHandlers:
 
         def work() -> int:
             with open(archive, "wb") as file:
+                own_id.enter_user_namespace(os.path.dirname(directory))
                 archives.chroot_into(directory)
                 return layers.pack(file, left_out)
 
         self._programs.run_in_child(work, reply)
+
+    def convert_to_own_id(self, reply: ReplySender[None], directory: str, own: tuple[int, int, bool]) -> None:
+        """Make a container that has never run one whose user is the user who runs Shoal."""
+        self._programs.run_in_child(lambda: own_id.convert_container(directory, own_id.OwnId(*own)), reply)
+
+    def copy_shifted(
+        self, reply: ReplySender[None], layer: str, copy: str, own: tuple[int, int, bool]
+    ) -> None:
+        """Copy a layer for such containers."""
+        self._programs.run_in_child(lambda: own_id.copy_shifted(layer, copy, own_id.OwnId(*own)), reply)
 
     def select_files(
         self,

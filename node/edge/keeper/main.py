@@ -65,6 +65,7 @@ class Keeper:
         poll = select.poll()
         poll.register(self._connection, select.POLLIN)
         poll.register(woken, select.POLLIN)
+        poll.register(self._programs.id_watcher, select.POLLIN)
         has_memory, next_look = "memory" in control_groups.available_controllers(), 0.0
         while True:
             if has_memory and time.monotonic() >= next_look:
@@ -76,6 +77,8 @@ class Keeper:
                     if signal.SIGCONT in os.read(woken, 4096):
                         self._programs.resume_after_node_freeze()
                     self._programs.reap_exited_children()
+                elif ready == self._programs.id_watcher.fileno():
+                    self._programs.id_watcher.answer_calls()
                 elif not self._handle_next_request():
                     self._programs.shut_down()
                     return

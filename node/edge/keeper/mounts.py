@@ -10,7 +10,7 @@ from typing import TypedDict
 
 from shoal.linux import syscalls
 
-from . import archives, files, source_paths
+from . import archives, files, own_id, source_paths
 from .messages import ReplySender
 from .programs import ContainerProcessManager
 
@@ -41,6 +41,10 @@ class MountRequestHandlers:
         """Reply with what a container would find at the source of a bind mount."""
         reply.send(source_paths.inspect_source(path))
 
+    def sample_owners(self, reply: ReplySender[list[int]], path: str) -> None:
+        """Reply with the owner of a mount's source, and those of the first files in it."""
+        self._programs.run_in_child(lambda: own_id.sample_owners(path), reply)
+
     def prepare_sources(
         self, reply: ReplySender[None], directory: str, sources: list[MountSource], is_limited: bool
     ) -> None:
@@ -70,6 +74,8 @@ class MountRequestHandlers:
             def fill_volumes() -> None:
                 for ends in copies:
                     (_copy_tree_chrooted if is_limited else _copy_tree)(*ends)
+                    if own_id.of_container(directory):
+                        own_id.return_files_to_root(ends[1])
 
             if copies:
                 self._programs.run_in_child(fill_volumes, reply)

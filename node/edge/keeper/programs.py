@@ -15,7 +15,7 @@ import shutil
 import signal
 import socket
 import subprocess
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -23,6 +23,7 @@ from shoal.linux import syscalls
 
 from . import control_groups, crun_state, messages
 from .files import PLACE
+from .id_watch import MissingIdWatcher
 from .messages import ReplySender, T
 
 UNKNOWN_EXITS_MAX = 100
@@ -51,6 +52,7 @@ class ContainerProcessManager:
 
     def __init__(self, notify: Callable[[dict[str, Any]], None]) -> None:
         self._notify = notify
+        self.id_watcher = MissingIdWatcher(notify)
         self._crun = copy_to_sealed_memfd("crun")
         manager = "cgroupfs" if control_groups.available_controllers() else "disabled"
         self._cgroup_flag = f"--cgroup-manager={manager}"
@@ -72,11 +74,13 @@ class ContainerProcessManager:
         reply: ReplySender[int],
         *files: int,
         terminal: bool,
+        only_ids: Sequence[int] = (),
     ) -> None:
         """Start a program with a crun command such as ["run", "--bundle", DIRECTORY, ID]; reply with its PID.
 
         ``streams`` are the program's stdin, stdout and stderr. With ``terminal``, that list is empty, and the
         reply carries the pty master. ``files`` are further file descriptors that crun inherits.
+        ``only_ids`` are all uids and gids of a container that has no subordinate ones.
         """
         self._left_groups.discard(name)
         listener, options = None, ["--detach", "--pid-file", f"{PLACE}/{name}.pid"]
@@ -86,7 +90,7 @@ class ContainerProcessManager:
             listener.listen()
             options += ["--console-socket", f"{PLACE}/{name}.tty"]
         verb, *rest = command
-        with open(f"{PLACE}/{name}.log", "w") as log:
+        with open(f"{PLACE}/{name}.log", "w") as log, self.id_watcher.watch(name, only_ids) as install_filter:
             standard = streams or [subprocess.DEVNULL] * 3
             crun = subprocess.Popen(
                 [*self._crun_command(name), "--log", log.name, verb, *options, *rest],
@@ -96,6 +100,7 @@ class ContainerProcessManager:
                 stderr=standard[2],
                 pass_fds=files,
                 start_new_session=True,
+                preexec_fn=install_filter,  # noqa: PLW1509 - the keeper has no threads
             )
         crun.returncode = 0  # reap_exited_children waits for it, so Popen must not
         self._starting[crun.pid] = PendingProgramStart(name, reply, listener)

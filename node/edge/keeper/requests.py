@@ -169,10 +169,19 @@ class ProgramRequestHandlers:
         self._networks = networks
         self._programs = programs
 
-    def run(self, reply: ReplySender[int], name: str, terminal: bool, bundle: str, network: str) -> None:
+    def run(
+        self,
+        reply: ReplySender[int],
+        name: str,
+        terminal: bool,
+        bundle: str,
+        network: str,
+        only_ids: list[int],
+    ) -> None:
         """Start a container with crun, in the network namespace ``network``, and reply with its main PID.
 
-        ``bundle`` is the directory that has the container's config.json.
+        ``bundle`` is the directory that has the container's config.json. Without subordinate ids,
+        ``only_ids`` are the uids and gids that it has.
         """
         parts = f"{PLACE}/{name}.part"
         files.complete_oci_config(f"{bundle}/config.json", self._networks.namespace_proc_path(network), parts)
@@ -185,7 +194,12 @@ class ProgramRequestHandlers:
 
         command = ["run", "--no-new-keyring", "--bundle", bundle, name]
         self._programs.start(
-            name, command, reply.received_fds, ReplySender(on_started, []), terminal=terminal
+            name,
+            command,
+            reply.received_fds,
+            ReplySender(on_started, []),
+            terminal=terminal,
+            only_ids=only_ids,
         )
 
     def exec(self, reply: ReplySender[int], name: str, terminal: bool, container: str) -> None:

@@ -59,6 +59,8 @@ class KeeperClient:
         """The command that would give containers more users than root; "" if they have them."""
         self.oom_listeners: dict[str, Callable[[], object]] = {}
         """Callbacks by container name, called when the container survives an OOM kill."""
+        self.missing_id_listeners: dict[str, Callable[[bool], None]] = {}
+        """Callbacks by container name, for the events of keeper/id_watch.py. They get its "is_seen"."""
         self.crash_listeners: list[Callable[[], None]] = []
         """Called if the keeper exits without a call of ``close``."""
         self.wires: VethFrameRelay | None = None
@@ -181,6 +183,9 @@ class KeeperClient:
             return
         if message.get("event") == "oom":
             self.oom_listeners.get(message["name"], lambda: None)()
+            return
+        if message.get("event") == "missing id":
+            self.missing_id_listeners.get(message["name"], lambda _: None)(message["is_seen"])
             return
         if "event" in message:
             future = self._ended.get(message["name"])

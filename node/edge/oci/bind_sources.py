@@ -20,6 +20,7 @@ from ..keeper.files import NO_LINKS, PLACE, SHARED
 from ..keeper.mounts import MountRequestHandlers
 from ..keeper.source_paths import SOCKETS, SourceFacts, inspect_source
 from ..keeper_client.connection import KeeperClient, KeeperError, KeeperTimedOut
+from .obstacles import describe_closed_path
 
 
 def redirect_dev_shm(mounts: Iterable[MountPoint]) -> Iterator[MountPoint]:
@@ -45,11 +46,13 @@ class BindMountChecker:
         self._directory = directory.resolve()
         self._home = home.resolve()
 
-    async def check_source_paths(self, mounts: Sequence[MountPoint], keeper: KeeperClient) -> None:
+    async def check_source_paths(self, mounts: Sequence[MountPoint], keeper: KeeperClient) -> list[str]:
         """Raise InvalidParameter for a source path that does not exist, or that no container may mount.
 
         The keeper looks at the paths, because it has the rights that the container will have.
+        Returns a message for each path that even the keeper may not enter, which must not be mounted.
         """
+        closed = []
         for mount in self.mounts_of_machine(mounts):
             path = Path(mount.source)
             redirected, *below = await asyncio.to_thread(list, redirect_dev_shm([mount]))
@@ -68,7 +71,9 @@ class BindMountChecker:
             if shows_place or (real.is_relative_to(PLACE) and not real.is_relative_to(SHARED)):
                 raise _mount_error(path, f"it is a symlink to {real}; name that path itself")
             if found["kind"] == "closed":
-                raise _mount_error(path, "containers may not enter it")
+                why = await asyncio.to_thread(describe_closed_path, real)
+                closed.append(str(_mount_error(path, why or "containers may not enter it: check its mode")))
+        return closed
 
     def check_source_paths_blocking(self, mounts: Sequence[MountPoint]) -> None:
         """Raise InvalidParameter if a mount's source is missing or forbidden, as far as the user can see.
@@ -81,6 +86,8 @@ class BindMountChecker:
             except OSError as error:
                 raise _mount_error(Path(mount.source), str(error)) from None
             self._check_source(mount, found)
+            if found["kind"] == "closed" and (why := describe_closed_path(Path(found["real"]))):
+                raise _mount_error(Path(mount.source), why)
 
     def mounts_of_machine(self, mounts: Sequence[MountPoint]) -> list[MountPoint]:
         """Return the mounts of this machine's paths: bind mounts, and volumes with the option "bind"."""

@@ -18,6 +18,7 @@ from ...runtime.runtime import ProgramSpec
 from ...runtime.users import User, all_groups
 from ..builtin_images.root_trees import MountableRootFileSystem
 from ..keeper.files import secret_path
+from ..keeper.own_id import OwnId
 from .bind_sources import redirect_dev_shm
 from .confinement import ContainerSecuritySettings, compute_security_settings
 from .host_files import resolve_host_paths
@@ -50,6 +51,13 @@ class OciConfigInputs:
     user: User
     init: Path | None = None
     """The program that `--init` starts as PID 1; None without the option."""
+    own_id: OwnId | None = None
+    """Set if the container's user is the user who runs Shoal."""
+
+    @property
+    def lacks_root(self) -> bool:
+        """Whether the container has no user root, whom a hook needs."""
+        return self.own_id is not None and not self.own_id.has_others
 
 
 def build_oci_config(program: ProgramSpec, prepared: OciConfigInputs) -> dict[str, Any]:
@@ -79,14 +87,16 @@ def build_oci_config(program: ProgramSpec, prepared: OciConfigInputs) -> dict[st
             *(_mount_entry(there, "bind", here, ["bind"]) for here, there in device_mappings(host)),
             *([_mount_entry(INIT, "bind", str(prepared.init), ["bind", "ro"])] if prepared.init else []),
         ],
-        "hooks": {} if shares_processes else pid_limit_hooks(host, prepared.machine),
+        "hooks": {} if shares_processes or prepared.lacks_root else pid_limit_hooks(host, prepared.machine),
         "linux": {
             "namespaces": [
                 *({"type": kind} for kind in ("ipc", "uts", "mount")),
                 *_pid_namespace(program),
                 *([{"type": "cgroup"}] if prepared.machine.controllers else []),
                 {"type": "network"},  # the keeper adds its path
+                *([{"type": "user"}] if prepared.own_id else []),
             ],
+            **(_id_mappings(prepared.own_id) if prepared.own_id else {}),
             "maskedPaths": list(rights.masked_paths),
             "readonlyPaths": list(rights.readonly_paths),
             "sysctl": validated_sysctls(host),
@@ -94,6 +104,15 @@ def build_oci_config(program: ProgramSpec, prepared: OciConfigInputs) -> dict[st
             "resources": cgroup_limits(host, prepared.machine),
             **({"seccomp": rights.seccomp} if rights.seccomp else {}),
         },
+    }
+
+
+def _id_mappings(own: OwnId) -> dict[str, Any]:
+    return {
+        f"{kind}Mappings": [
+            {"containerID": inner, "hostID": outer, "size": size} for inner, outer, size in lines
+        ]
+        for kind, lines in own.maps.items()
     }
 
 
@@ -119,23 +138,24 @@ def build_oci_process_section(
     return {
         "terminal": spec.tty,
         **({"consoleSize": {"height": size[0], "width": size[1]}} if spec.tty and len(size) == 2 else {}),
-        "user": build_oci_user_section(user),
+        "user": build_oci_user_section(user, prepared.own_id),
         "args": [*([INIT, "--"] if prepared.init else []), *program.container.arguments],
         "env": merge_environment([*own, *prepared.tree.environment, *program.environment], user.home),
         "cwd": posixpath.normpath(f"/{spec.working_directory.lstrip('/')}"),
         "capabilities": capability_sets(rights.capabilities),
-        "rlimits": build_oci_rlimits(spec.host_config, prepared.machine),
+        "rlimits": build_oci_rlimits(spec.host_config, prepared.machine, has_hooks=not prepared.lacks_root),
         "noNewPrivileges": rights.no_new_privileges,
         **({"oomScoreAdj": score} if (score := spec.host_config.get("OomScoreAdj")) else {}),
     }
 
 
-def build_oci_user_section(user: User) -> dict[str, Any]:
+def build_oci_user_section(user: User, own: OwnId | None = None) -> dict[str, Any]:
     """Build the "user" section of a container's config.json.
 
     As in Docker, the user's primary group is also listed among the supplementary groups.
     """
-    if (highest := max(user.uid, *all_groups(user))) > OWNER_MAX:
+    others = {user.uid, *all_groups(user)} - ({own.uid, own.gid} if own else set())
+    if (highest := max(others, default=0)) > OWNER_MAX:
         raise Failed(
             f"containers have no uid or gid above {OWNER_MAX}, such as {highest}: "
             "choose a lower one, as in --user 65534"

@@ -99,6 +99,6 @@ async def check_real_container_support(directory: Path, cache: Path) -> str:
         task = await runtime.start(program)
         if code := await task.wait():
             raise Failed(f"a program ended with exit code {code}")
-        return runtime.notice
+        return " ".join(await runtime.warnings_for(container))
     finally:
         await runtime.close()

@@ -27,14 +27,14 @@ from ...model.ids import short
 from ...model.mount import MountPoint
 from ...runtime import users
 from ...runtime.catalogue import Image
-from ...runtime.runtime import Limit, ProgramSpec
+from ...runtime.runtime import Limit, MemoryOnlyFile, Obstructed, ProgramSpec
 from ...stack.sandbox import Sandbox
 from ...tasks import start_task
 from ..builtin_images.programs import find_init_program
-from ..builtin_images.root_trees import RootFileSystemProvider
-from ..keeper import user_ids
+from ..builtin_images.root_trees import MountableRootFileSystem, RootFileSystemProvider
 from ..keeper.clocks import kernel_supports_clock_faults
 from ..keeper.mounts import MountRequestHandlers, MountSource
+from ..keeper.own_id import OwnId, of_container
 from ..keeper.requests import FileRequestHandlers, ProgramRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
 from ..keeper_client.files import write
@@ -43,19 +43,19 @@ from ..keeper_client.traffic import start_keeper
 from ..netns.host_admins import HostNetworkAdmins
 from ..netns.host_network import HostNetworkModeSandbox
 from ..netns.sandbox import NetworkNamespaceSandbox
-from . import bundle, clocks
+from . import bundle, clocks, obstacles
 from .bind_sources import BindMountChecker, redirect_dev_shm
 from .disks import DataFolderFuseMounter
 from .files import RealContainerFiles, VolumeDirectoryManager
 from .host_files import EmulatedHostFileProvider, resolve_host_paths
 from .machine import MachineProperties
+from .own_id import OwnIdChooser, names_own_uid, tree_for_container
 from .settings import cgroup_limits
 from .supported import drop_unsupported_options
 from .task import RealContainerProcess
 
 PAUSE_S = 5.0
 """How long a failure to start the keeper is cached, because each attempt is slow."""
-ONLY_ROOT = "Containers have no user but root here, so chown, su and servers with a user of their own fail"
 
 
 class CrunRuntime:
@@ -141,11 +141,19 @@ class CrunRuntime:
             self._keeper.crash_listeners.append(self._crashed)
             return self._keeper
 
-    @property
-    def notice(self) -> str:
-        remedy = self._keeper.remedy if self._keeper is not None else ""
-        remedy = remedy and user_ids.advice_for_missing_subordinate_ids(remedy)
-        return f"{ONLY_ROOT}. To fix this: {remedy}; then start the cluster again" if remedy else ""
+    async def warnings_for(self, container: ContainerRecord) -> Sequence[str]:
+        keeper, sources = await self.get_or_start_keeper(), self._bind_sources
+        warnings = [
+            *await self._foreign_folders(container),
+            await OwnIdChooser(container, keeper, sources).warning(),
+        ]
+        if keeper.remedy and not names_own_uid(container.spec):
+            warnings.append(obstacles.describe_missing_ids(keeper.remedy))
+        return [*filter(None, warnings)]
+
+    async def _foreign_folders(self, container: ContainerRecord) -> list[str]:
+        mounts = self._bind_sources.mounts_of_machine(container.mounts)
+        return await asyncio.to_thread(obstacles.describe_foreign_folders, mounts) if mounts else []
 
     async def unavailable_error(self, image: Image, mounts: Sequence[MountPoint]) -> NodeError | None:
         try:
@@ -187,7 +195,7 @@ class CrunRuntime:
 
     def container_file_system(self, container: ContainerRecord, image: Image) -> RealContainerFiles:
         directory = self.container_directory(short(container.id))
-        tree = partial(self.trees.for_container, image)
+        tree = partial(self._tree_for, image, directory)
         return RealContainerFiles(container, directory, self.get_or_start_keeper, tree, self._watched, [])
 
     async def start(self, program: ProgramSpec) -> RealContainerProcess:
@@ -200,6 +208,7 @@ class CrunRuntime:
         def clean_up(_: object = None) -> None:
             files.process = 0
             keeper.oom_listeners.pop(name, None)
+            keeper.missing_id_listeners.pop(name, None)
             if self.host_files is not None:
                 self.host_files.close(directory)
             with contextlib.suppress(KeeperError):  # then there is nothing left to clean up
@@ -224,6 +233,7 @@ class CrunRuntime:
         if self._admins is not None and isinstance(sandbox, HostNetworkModeSandbox):
             task.prepare_host_network = partial(self._admins.prepare, sandbox, program, task.ended)
         keeper.oom_listeners[name] = program.on_oom_kill
+        keeper.missing_id_listeners[name] = partial(obstacles.on_missing_id, program, keeper.remedy)
         await task.start_program(
             ProgramRequestHandlers.run,
             program.console,
@@ -231,6 +241,7 @@ class CrunRuntime:
             program.container.spec.open_stdin,
             bundle=str(directory),
             network=sandbox.network,
+            only_ids=[0, prepared.user.uid, prepared.user.gid] if keeper.remedy else [],
         )
         files.process = task.pid
         if kernel_supports_clock_faults() and isinstance(self._clock, FaultyClock):
@@ -252,15 +263,16 @@ class CrunRuntime:
     ) -> bundle.OciConfigInputs:
         """Mount a container's root file system, prepare its mounts and secrets, and look up its user."""
         container, host = program.container, program.container.spec.host_config
-        tree = await self.trees.for_container(program.image)
-        layers = [str(layer) for layer in tree.layers]
-        user_files = await keeper.run_request(
-            FileRequestHandlers.mount_root,
-            directory=str(directory),
-            layers=layers,
-            is_durable=self.is_durable and not container.spec.auto_remove,
-        )
-        await self._bind_sources.check_source_paths(container.mounts, keeper)  # again: symlinks can change
+        # Again, because symlinks may have changed.
+        if closed := await self._bind_sources.check_source_paths(container.mounts, keeper):
+            raise Obstructed(closed[0])
+        if foreign := await self._foreign_folders(container):
+            program.on_obstacle(foreign[0])
+        tree, user = await self._mount_root(keeper, program, directory)
+        if await OwnIdChooser(container, keeper, self._bind_sources).convert_if_needed(directory, user.uid):
+            tree, user = await self._mount_root(keeper, program, directory)
+        own_id = of_container(directory)
+        user = obstacles.require_existing_user(user, own_id, keeper.remedy)
         if self.host_files is not None:
             await self.host_files.create_for_container(container, directory, keeper)
         await self._watched.mount_known_data_volumes(keeper, container)
@@ -278,24 +290,35 @@ class CrunRuntime:
             keeper, container
         )  # now: the files from the image count as synced
         if program.private_files:
-            private = [
-                {"data": b64encode(file.data).decode(), "uid": file.uid, "gid": file.gid, "mode": file.mode}
-                for file in program.private_files
-            ]
+            private = [_private_file(file, own_id) for file in program.private_files]
             await keeper.run_request(FileRequestHandlers.write_private, name=directory.name, private=private)
-        try:
-            groups = tuple(host.get("GroupAdd") or ())
-            user = users.resolve_user(
-                container.spec.user, user_files["etc/passwd"], user_files["etc/group"], groups
-            )
-        except InvalidParameter as error:
-            raise Failed(str(error)) from None
         init = None
         if host.get("Init"):
             init = await asyncio.to_thread(find_init_program, self._cache, downloads=self.trees.downloads)
         return bundle.OciConfigInputs(
-            machine=self._machine, tree=tree, directory=directory, user=user, init=init
+            machine=self._machine, tree=tree, directory=directory, user=user, init=init, own_id=own_id
         )
+
+    async def _tree_for(self, image: Image, directory: Path) -> MountableRootFileSystem:
+        tree = await self.trees.for_container(image)
+        return await tree_for_container(tree, directory, await self.get_or_start_keeper())
+
+    async def _mount_root(
+        self, keeper: KeeperClient, program: ProgramSpec, directory: Path
+    ) -> tuple[MountableRootFileSystem, users.User]:
+        """Mount a container's root file system, and look up its user there."""
+        spec, tree = program.container.spec, await self._tree_for(program.image, directory)
+        found = await keeper.run_request(
+            FileRequestHandlers.mount_root,
+            directory=str(directory),
+            layers=[str(layer) for layer in tree.layers],
+            is_durable=self.is_durable and not spec.auto_remove,
+        )
+        groups = tuple(spec.host_config.get("GroupAdd") or ())
+        try:
+            return tree, users.resolve_user(spec.user, found["etc/passwd"], found["etc/group"], groups)
+        except InvalidParameter as error:
+            raise Failed(str(error)) from None
 
     async def close(self) -> None:
         """End the keeper, and all containers with it."""
@@ -320,6 +343,11 @@ def _link_etc_files(program: ProgramSpec, directory: Path) -> None:
                 link.hardlink_to(file)
     except OSError as error:
         raise Failed(f"cannot make the container's files for /etc: {error}") from None
+
+
+def _private_file(file: MemoryOnlyFile, own_id: OwnId | None) -> dict[str, object]:
+    uid, gid = own_id.owner_in_keeper(file.uid, file.gid) if own_id else (file.uid, file.gid)
+    return {"data": b64encode(file.data).decode(), "uid": uid, "gid": gid, "mode": file.mode}
 
 
 def _mount_source(mount: MountPoint) -> MountSource:

@@ -48,15 +48,20 @@ def validated_sysctls(host_config: Mapping[str, Any]) -> dict[str, str]:
     return dict(wanted)
 
 
-def build_oci_rlimits(host_config: Mapping[str, Any], machine: MachineProperties) -> list[dict[str, Any]]:
+def build_oci_rlimits(
+    host_config: Mapping[str, Any], machine: MachineProperties, *, has_hooks: bool = True
+) -> list[dict[str, Any]]:
     """Return the rlimits for config.json, from a container's `--ulimit` options.
 
     If the machine cannot limit PIDs per container, RLIMIT_NPROC is added as a substitute. That limit counts
-    the processes of all containers together.
+    the processes of all containers together. It also replaces the hook of a container that can run none.
     """
     wanted = {limit["Name"]: (limit["Soft"], limit["Hard"]) for limit in host_config.get("Ulimits") or ()}
     if "pids" not in machine.supported_resource_limits:
         wanted.setdefault("nproc", (PROCESSES_MAX, PROCESSES_MAX))
+    elif not has_hooks and pid_limit_hooks(host_config, machine):
+        limit = _process_count_limit(host_config)
+        wanted.setdefault("nproc", (min(limit, machine.ulimits.get("nproc", limit)),) * 2)
     return [
         {"type": f"RLIMIT_{name.upper()}", "soft": soft % 2**64, "hard": hard % 2**64}
         for name, (soft, hard) in wanted.items()

@@ -28,11 +28,13 @@ from ...runtime.runtime import NotExecutable, describe_chdir_failure
 from ...runtime.users import User
 from ...tasks import start_task
 from ..keeper.messages import P, ReplySender, Request
+from ..keeper.own_id import ROOT_STAND_IN, of_container
 from ..keeper.requests import FileRequestHandlers, ProgramRequestHandlers
 from ..keeper_client.connection import ANSWER_S, ExitStatus, KeeperClient, KeeperError
 from .bundle import build_oci_user_section, capability_sets, merge_environment
 from .confinement import allowed_capabilities
 from .machine import MachineProperties
+from .obstacles import require_existing_user
 from .streams import copy_output, drain_pipe, write_input
 
 OUTPUT_S = 2.0
@@ -202,6 +204,8 @@ class RealContainerProcess:
     async def exec(self, spec: ExecSpec, user: User, console: Console) -> RealContainerProcess:
         if spec.working_directory and not spec.working_directory.startswith("/"):
             raise Failed(f"{EXEC_FAILED}Cwd must be an absolute path")
+        own_id = of_container(self._directory)
+        user = require_existing_user(user, own_id, self._keeper.remedy)
         home, term = f"HOME={self.user.home}", ["TERM=xterm"] if spec.tty else []
         own = [variable for variable in self._process["env"] if variable != home]
         process = {
@@ -211,7 +215,7 @@ class RealContainerProcess:
             "args": list(spec.command),
             "env": merge_environment([*own, *term, *spec.environment], user.home),
             "cwd": spec.working_directory or self._process["cwd"],
-            "user": build_oci_user_section(user),
+            "user": build_oci_user_section(user, own_id),
         }
         if spec.privileged:
             process["capabilities"] = capability_sets(
@@ -241,6 +245,9 @@ class RealContainerProcess:
             rows = await self._keeper.run_request(ProgramRequestHandlers.processes, pid=self.pid)
         except KeeperError:
             return []
+        if own := of_container(self._directory):
+            inside = {"0": str(own.uid), str(ROOT_STAND_IN): "0"}
+            rows = [row | {"user": inside.get(row["user"], row["user"])} for row in rows]
         boot = time.time() - time.clock_gettime(syscalls.CLOCK_BOOTTIME)
         return [DockerTopRow(started_s=boot + row.pop("after_boot_s"), **row) for row in rows]
 

@@ -60,7 +60,7 @@ def test_a_path_is_the_hosts_however_it_is_spelled(source, meaning):
 
 async def test_a_simulation_does_not_pass_the_machines_socket_for_the_hosts():
     class TakesAnyMount:
-        name, notice = "simulated", ""
+        name = "simulated"
 
         async def unavailable_error(self, image, mounts):
             return None

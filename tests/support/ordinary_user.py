@@ -1,0 +1,63 @@
+"""Gives a test the terminal of an ordinary user, with a cluster of one host, also if root runs the test."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from shoal.cluster.deletion import delete_cluster_directory
+from shoal.machine.cache import cache_folder
+from tests.node.images.terminal import Terminal
+from tests.support.session import NEEDS_ROOT, need_command
+from tests.tools.machines import NOBODY
+
+UID, GID = 4321, 4322
+
+
+@contextlib.contextmanager
+def ordinary_user(*, has_subordinate_ids: bool, uid: int = UID) -> Iterator[Terminal]:
+    """Yield her terminal. Root makes up a user with ``uid``, who exists only in a mount namespace."""
+    for command, package in {"crun": "crun", "busybox": "busybox-static", "newuidmap": "uidmap"}.items():
+        need_command(command, package)
+    top = Path(tempfile.mkdtemp(prefix="shoal-"))
+    try:
+        if os.geteuid() == 0:
+            terminal = _made_up_user(top, uid, has_subordinate_ids=has_subordinate_ids)
+        elif uid != UID:
+            pytest.skip(f"this test makes up a user: {NEEDS_ROOT}")
+        else:
+            alone = ("unshare", f"--map-user={NOBODY}", f"--map-group={NOBODY}")
+            terminal = Terminal(top / "work", () if has_subordinate_ids else alone)
+        terminal("shoal up -d --hosts 1 --no-broker")
+        try:
+            yield terminal
+            assert "node.bug" not in terminal("cat home/default/node-1/node.log")
+        finally:
+            terminal("shoal down --all")
+    finally:
+        delete_cluster_directory(top)
+
+
+def _made_up_user(top: Path, uid: int, *, has_subordinate_ids: bool) -> Terminal:
+    become = f"setpriv --reuid {uid} --regid {GID} --clear-groups"
+    if subprocess.run([*become.split(), sys.executable, "-c", "import shoal"], cwd="/").returncode:
+        pytest.skip(f"only root can use {sys.executable}: move the checkout and its Python out of /root")
+    ids = "tester:700000:65536\n" if has_subordinate_ids else ""
+    files = {"passwd": f"root:x:0:0::/:\ntester:x:{uid}:{GID}::{top}:\n", "subuid": ids, "subgid": ids}
+    for name, text in files.items():
+        (top / name).write_text(text)
+    if (programs := cache_folder() / "programs").exists():
+        shutil.copytree(programs, top / "shoal/programs", symlinks=True)
+    mounts = "".join(f"mount --bind {top}/{name} /etc/{name}; " for name in files)
+    inside = ["unshare", "--mount", "sh", "-ec", f'{mounts}exec {become} "$@"', "sh"]
+    terminal = Terminal(top / "work", inside, HOME=str(top), XDG_CACHE_HOME=str(top))
+    subprocess.run(["chown", "-hR", f"{uid}:{GID}", top], check=True)
+    return terminal
