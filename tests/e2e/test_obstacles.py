@@ -99,6 +99,8 @@ from shoal.linux import held_syncs, seccomp, syscalls
 syscalls.set_no_new_privs()
 held_syncs.add_listener(seccomp.build_user_notification_filter({}))
 subprocess.run(["sh", "-c", sys.argv[1]])""")
-    sh("""python supervised.py 'shoal up -d --name wsl --hosts 1 --no-broker; eval "$(shoal env --name wsl node-1)"
-        docker import base.tar base; docker create --name db base chown 999 /tmp; docker start -a db 2>said'""")
+    sh("""python supervised.py 'shoal up -d --name wsl --hosts 1 --no-broker
+        eval "$(shoal env --name wsl node-1)"
+        docker import base.tar base; docker create --name db base chown 999 /tmp
+        docker start -a db 2>said'""")
     assert "They need subordinate ids" in sh("cat said")

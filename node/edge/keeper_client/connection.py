@@ -185,7 +185,8 @@ class KeeperClient:
             self.oom_listeners.get(message["name"], lambda: None)()
             return
         if message.get("event") == "missing id":
-            self.missing_id_listeners.get(message["name"], lambda _: None)(message["is_seen"])
+            if on_missing_id := self.missing_id_listeners.get(message["name"]):
+                on_missing_id(message["is_seen"])
             return
         if "event" in message:
             future = self._ended.get(message["name"])
