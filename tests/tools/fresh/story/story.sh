@@ -83,10 +83,11 @@ leaves_data_alone() {
 
 try_and_play() {
     local code=0
-    shoal try --service db --outage 3s --budget 30s -- curl -fsS --noproxy '*' -m 20 -X POST $WEB/experiment 2>&1 |
-        tee ~/try.log || code=$?
-    # The budget ends before the last experiment, which leaves the run undecided.
+    shoal try --service db --outage 3s --budget $((PATIENCE_S / 2))s -- \
+        curl -fsS --noproxy '*' -m 20 -X POST $WEB/experiment 2>&1 | tee ~/try.log || code=$?
+    # The budget may end before the last experiment, which leaves the run undecided.
     ((code == 0 || code == 3)) || fail "shoal try has ended with exit code $code"
+    grep -q '] db: kill: ' ~/try.log || fail "shoal try has not killed the database"
     grep -q 'private copy of ./data' ~/try.log || fail "shoal try has not mentioned its copy of ./data"
     shoal play crash.yaml
 }
