@@ -8,6 +8,7 @@ import pytest
 
 from shoal.masking.known import KnownSecrets, UnknownSecret
 from shoal.masking.rules import Source
+from tests.promises import baseline
 from tests.shoal.masking.canaries import FORMS, PRINTS, UNSUSPICIOUS_FORMS, as_variables, generate, leaks
 
 
@@ -47,6 +48,25 @@ def test_an_ordinary_password_is_masked_only_where_it_is_a_password(password):
     assert known.mask_text(report) == report
     for form in ("password={}", "PGPASSWORD={} psql", '"password": "{}"', "mysql -p{}", "curl -u me:{}"):
         assert known.mask_text(form.format(password)) == form.format("<secret:DB_PASSWORD>")
+
+
+@pytest.mark.parametrize("password", ["norbert", "gilbert", "lovelace", "dataclass", "every host", "pillai"])
+def test_a_word_of_the_source_that_no_report_needs_is_masked_everywhere(password):
+    masked = knowing({"DB_PASSWORD": password}).mask_text(f"the login with {password} has failed")
+    assert masked == "the login with <secret:DB_PASSWORD> has failed"
+
+
+def test_no_password_garbles_a_promised_key_of_a_report():
+    surface = baseline.read(baseline.BASELINE)
+    trees = [surface["live"]["play"], *(surface["simulated"][name] for name in ("sim", "try", "judge"))]
+    keys = set()
+    while trees:
+        keys.update(key for key in trees[-1] if key.isidentifier())
+        trees.extend(trees.pop().values())
+    assert "verdict" in keys
+    for key in keys:
+        document = f'{{"{key}": 1}}'
+        assert knowing({"DB_PASSWORD": key}).mask_json(document) == document, "add it to report_words.txt"
 
 
 def test_a_url_keeps_all_but_its_password():
