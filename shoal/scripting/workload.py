@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import gc
+import multiprocessing
+import weakref
+from collections.abc import Callable
 from typing import Any
 
 from msgspec import structs
@@ -20,7 +24,7 @@ EVIDENCE = ("lost", "doubled", "anomalies")
 """The fields of a result whose reading counts as noticing a failure, but only if they are not empty."""
 
 
-class _FailedWorkloadResult(WorkloadResult, frozen=True, dict=True):
+class _FailedWorkloadResult(WorkloadResult, frozen=True, dict=True, weakref=True):
     """The result of a failed workload, which detects whether the user's script has looked at the failure.
 
     Reading ``verdict``, or a non-empty field such as ``lost``, calls the callback ``on_read``.
@@ -47,6 +51,8 @@ class Workload:
         self._session, self._clients = session, clients
         self._result: WorkloadResult | None = None
         self._to_raise = Verdict()
+        self._handed_out: Callable[[], _FailedWorkloadResult | None] = lambda: None
+        """A weak reference to the failed result that the script has got."""
 
     def __repr__(self) -> str:
         return f"<Workload {self._clients.spec.name}>"
@@ -55,8 +61,9 @@ class Workload:
         """Heal all faults, stop the clients, do the final read, judge the history, and return the result.
 
         Check the result with ``assert result.verdict``, or with ``assert result.lost`` if you expect lost
-        writes, inside the swarm's `with` block or after it. A failure that is never read from the result
-        fails the pytest test at its end, or makes the script exit with 1.
+        writes, inside the swarm's `with` block or after it. If the script drops a failed result unread, the
+        end of the block raises AssertionError. If it keeps the result and never reads the failure, the pytest
+        test fails at its end, or the script exits with 1.
 
         Raises Undecided if there is too little evidence to judge, or AssertionError if that is because the
         system never recovered.
@@ -64,7 +71,14 @@ class Workload:
         if self._result is None:
             self._result = self._finish_and_judge()
         self._to_raise.require()
-        return self._result
+        if not self._result.verdict.findings:
+            return self._result
+        failed = self._handed_out()
+        if failed is None:
+            failed = _FailedWorkloadResult(**structs.asdict(self._result))
+            vars(failed)["on_read"] = self._mark_failure_as_read
+            self._handed_out = weakref.ref(failed)
+        return failed
 
     def _mark_failure_as_read(self) -> None:
         UNREAD.pop(self, None)
@@ -81,6 +95,23 @@ class Workload:
             return result
         session.has_wrong_history = True
         UNREAD[self] = f"the workload {result.name} failed with seed {session.run.seed}: {result.sentence}"
-        failed = _FailedWorkloadResult(**structs.asdict(result))
-        vars(failed)["on_read"] = self._mark_failure_as_read
-        return failed
+        return result
+
+
+def defer_readable_failures(session: ScriptSession) -> list[Workload]:
+    """At the end of a `with` block, take the failures that the script can still read out of the verdict.
+
+    unread_failures.py reports those later, unless they are read. So references decide only when a run fails,
+    and never whether it does. Return the other unread workloads, which stay in the verdict.
+    """
+    unread = [load for load in list(UNREAD) if isinstance(load, Workload) and load._session is session]
+    if not unread or multiprocessing.parent_process() is not None:
+        return unread  # a pool ignores the exit codes of its workers, so there is no later report
+    gc.collect()  # nobody can read a result that only a dead cycle holds
+    dropped = []
+    for load in unread:
+        if load._handed_out() is None:
+            dropped.append(load)
+        else:
+            session.run.script.mark_findings_read(load._clients)
+    return dropped

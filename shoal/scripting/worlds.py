@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import multiprocessing
 import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
@@ -34,6 +33,8 @@ from shoal.scripting.session import (
     warn_of_stub_program,
 )
 from shoal.scripting.swarm import Swarm
+from shoal.scripting.unread_failures import UNREAD
+from shoal.scripting.workload import defer_readable_failures
 from shoal.simulator.loop import VirtualTimeLoop
 from shoal.simulator.play import check_failure_reproduces
 from shoal.simulator.play import play as play_simulated
@@ -181,10 +182,7 @@ def _yield_swarm_then_check_verdict(
             if error.code not in (None, 0):
                 raise
             successful_exit = error
-        # The script may still read a failed workload, so unread_failures reports it later. That cannot work
-        # in a worker of multiprocessing, whose exit code its pool ignores.
-        if multiprocessing.parent_process() is None:
-            session.run.script.exclude_unread_failures()
+        dropped = defer_readable_failures(session)
         whole = swarm.finish()
         needed = session.verdict(leave_out=check_faults_had_effect) if whole.undecided else whole
     finally:
@@ -197,6 +195,9 @@ def _yield_swarm_then_check_verdict(
         for gap in session.testbed.limitation_messages():
             warn_of_stub_program(gap)
             reasons += (gap,)
+    if needed.findings:
+        for workload in dropped:
+            UNREAD.pop(workload, None)  # the error below reports it, and the script may catch that error
     Verdict(needed.findings, tuple(reason for reason in needed.undecided if reason not in reasons)).require()
     if idle:
         warnings.warn(idle[0], stacklevel=1)

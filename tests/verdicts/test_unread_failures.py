@@ -56,6 +56,27 @@ def test_an_unread_failure_sets_the_exit_code_after_a_normal_shutdown(script, co
     assert (tmp_path / "unclosed").read_text() == "flushed"
 
 
+CATCHES = """
+def drop(swarm): lose(swarm)
+def drop_and_finish(swarm): lose(swarm); swarm.finish()
+def cycle(swarm): held = [lose(swarm)]; held.append(held)
+def keep(swarm): sys.kept = lose(swarm)
+for use in (drop, drop_and_finish, cycle, keep):
+    try:
+        with shoal.simulated(nodes=1) as swarm: use(swarm)
+    except AssertionError as error: print(use.__name__, "were lost" in str(error))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("last_line", "code"), [("sys.kept.lost", 0), ("del sys.kept", 1)])
+def test_a_block_raises_for_a_dropped_result_and_the_script_can_catch_that(last_line, code):
+    command = [sys.executable, "-c", LOSES + CATCHES + last_line]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
+    assert done.stdout.splitlines() == ["drop True", "drop_and_finish True", "cycle True"]
+    assert (done.returncode, done.stderr.count("were lost")) == (code, code)
+
+
 TESTS = """
 import pytest
 at_import = run()

@@ -140,7 +140,3 @@ class ScriptActivityTracker:
     def mark_findings_read(self, workload: WorkloadRunner) -> None:
         """Record that the script has read a workload's failure, so that it no longer fails the run."""
         self._unread.pop(workload, None)
-
-    def exclude_unread_failures(self) -> None:
-        """Remove the failed workloads from the run's verdict. The caller must see that they are reported."""
-        self._unread.clear()
