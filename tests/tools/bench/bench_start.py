@@ -15,6 +15,7 @@ from pathlib import Path
 import aiohttp
 
 from shoal.cluster.engine_client import EngineClient
+from tests.support.waiting import wait_until
 from tests.tools.bench import cpu
 from tests.tools.bench.figures import COST_MAX, RATE_MIN, Benchmark, Figures, Row, Section, Ways
 from tests.tools.bench.networks import Cluster, cluster, output, require
@@ -25,6 +26,8 @@ HOSTS, CONTAINERS, NETWORKS = 4, 25, 10
 AT_ONCE = 8
 """Requests under way at each host."""
 RUNS = 7
+RESUMED = 10
+"""The containers of the cluster that resumes."""
 
 
 def three_hosts(version: Version) -> Figures:
@@ -43,6 +46,50 @@ def up() -> Iterator[Ways]:
     for way in ways.values():
         way()
     yield ways
+
+
+def _start_containers(swarm: Cluster) -> None:
+    output(swarm.docker(1, "network", "create", "-d", "overlay", "--attachable", "app"))
+    run = "run", "-d", "--restart", "always", "--network", "app", "alpine", "sleep", "10000"
+    for started in [swarm.docker(number % 3 + 1, *run) for number in range(RESUMED)]:
+        output(started)
+
+
+def _running_count(swarm: Cluster) -> int:
+    engines = [EngineClient(Path(swarm.socket(host))) for host in (1, 2, 3)]
+    return sum(
+        container["State"] == "running"
+        for engine in engines
+        for container in engine.request_json("GET", "/containers/json")
+    )
+
+
+def ten_containers_s(*, resumes: bool) -> float:
+    """Time a new cluster with its containers, which start side by side, or the resumption of that cluster."""
+    begun = time.perf_counter()
+    with cluster() as swarm:
+        up_s = time.perf_counter() - begun
+        assert _running_count(swarm) == 0  # this looks up the sockets, which is not timed
+        begun = time.perf_counter()
+        _start_containers(swarm)
+        if not resumes:
+            return up_s + time.perf_counter() - begun
+        output(swarm.shoal("stop"))
+        begun = time.perf_counter()
+        output(swarm.shoal("up", "-d"))
+        wait_until(lambda: _running_count(swarm) == RESUMED, why="the containers do not resume")
+        return time.perf_counter() - begun
+
+
+@contextmanager
+def resume() -> Iterator[Ways]:
+    """The first start fills caches, and is not counted."""
+    require("docker")
+    ten_containers_s(resumes=False)
+    yield {
+        "resumed": partial(ten_containers_s, resumes=True),
+        "new": partial(ten_containers_s, resumes=False),
+    }
 
 
 @contextmanager
@@ -130,6 +177,19 @@ their three-member etcd cluster.
                 ),
                 Row(
                     "their memory, with etcd (PSS)", "MiB", "checkout.memory", "release.memory", most=COST_MAX
+                ),
+            ),
+        ),
+        Benchmark(
+            "resume",
+            resume,
+            (
+                Row(
+                    "three hosts with ten containers resume, against creating them",
+                    "s",
+                    "resumed",
+                    "new",
+                    most=1.5,
                 ),
             ),
         ),
