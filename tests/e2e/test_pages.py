@@ -62,6 +62,8 @@ SEEN = {
         "Healed 1 fault.\nred\n",
         "PASSED: A key-value store forgets to ask",
         "PASSED: A partition and its end",
+        "Resumed cluster default",
+        "stored\ngreen\n",
         "5/5",
         "\n0 requests lost",
         "0 of 1 submissions have all 5 points",

@@ -206,11 +206,14 @@ def teaches(project: Project) -> str:
 
 
 def returns_after_a_kill(project: Project) -> str:
-    """The next start clears what the last one left, and the user's certificate still works."""
+    """The next start resumes the cluster, and the user's certificate still works."""
+    inside(project, "shoal down; shoal up -d")
+    project.shell("docker --context shoal-2 run --rm -v work:/work alpine sh -c 'echo again >/work/file'")
     project.compose("kill")
     project.compose("up", "--detach", "--wait")
-    shows(project, project.shell("docker --context shoal-2 run --rm alpine echo again"), r"\Aagain\n\Z")
-    return "killed; up: a new cluster, and the same certificate"
+    read = "docker --context shoal-2 run --rm -v work:/work alpine:built-in cat /work/file"
+    shows(project, project.shell(read), r"(?m)^again$")
+    return "killed; up: the same volume, and the same certificate"
 
 
 def goes_away(project: Project) -> str:

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 
 from tests.support.debian import NoPackages
 from tests.support.minimal_debian import NoMachine
-from tests.tools.stock import machine
+from tests.tools.stock import machine, reboots
 
 PYTEST = ".venv/bin/python -m pytest -v --tb=short -p no:cacheprovider"
 KERNEL_TESTS = (
@@ -48,15 +48,18 @@ PARTS = {
     "kernel-12": Part(f"TMPDIR=/var/tmp {PYTEST} {shlex.join(KERNEL_TESTS)}", suite="bookworm"),
 }
 """Parts of one kernel share a boot, in this order: `limits` needs a clean machine, and `unit` changes it."""
+REBOOTS = "reboots"
+"""The part that has boots of its own. It comes last, because it changes the disk."""
+NAMES = (*PARTS, REBOOTS)
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """The exit code."""
     parser = argparse.ArgumentParser(prog="make stock", description=__doc__.split("\n")[0])
-    parser.add_argument("parts", nargs="*", metavar="PART", help=f"only these: {', '.join(PARTS)}")
-    names = parser.parse_args(arguments).parts or list(PARTS)
-    if unknown := [name for name in names if name not in PARTS]:
-        parser.error(f"there is no part {unknown[0]}: choose from {', '.join(PARTS)}")
+    parser.add_argument("parts", nargs="*", metavar="PART", help=f"only these: {', '.join(NAMES)}")
+    names = parser.parse_args(arguments).parts or list(NAMES)
+    if unknown := [name for name in names if name not in NAMES]:
+        parser.error(f"there is no part {unknown[0]}: choose from {', '.join(NAMES)}")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         failed = _run(names)
@@ -86,6 +89,10 @@ def _run(names: Sequence[str]) -> list[str]:
                     step(name)
                     if booted.run(PARTS[name].command, PARTS[name].user) != 0:
                         failed.append(name)
+        if REBOOTS in names:
+            step(REBOOTS)
+            if not reboots.play(folder, step):
+                failed.append(REBOOTS)
     step("done")
     return failed
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import shlex
+import shutil
 import socket
 import subprocess
 import time
@@ -14,9 +15,11 @@ from pathlib import Path
 from tests.support import debian, readme
 from tests.support.debian import Say
 from tests.support.minimal_debian import CHECKOUT, Installation, NoMachine, require
+from tests.tools.fresh.story.kit import write_kit
 
 BUILD = Path(__file__).with_name("build.sh")
 COMMANDS = {"mkfs.ext4": "e2fsprogs", "qemu-system-x86_64": "qemu-system-x86"}
+KIT = "opt/story"
 EXIT_MARK = "stock-exit "
 HANG_S = 3600.0
 """The timeout of one command, in real seconds."""
@@ -32,7 +35,9 @@ def built(say: Say) -> Iterator[Path]:
     system = Installation(debian.cache() / "stock", BUILD)
     # docker.io would start an engine at each boot.
     packages = ["docker-cli" if name == "docker.io" else name for name in readme.packages()]
-    with system.reserved("trixie", packages, say):
+    with system.reserved("trixie", [*packages, "docker-compose"], say):
+        shutil.rmtree(system.folder / "root" / KIT, ignore_errors=True)
+        write_kit(system.folder / "root" / KIT, say)
         say("putting the checkout on the disk")
         system.build("disk", str(CHECKOUT))
         yield system.folder
@@ -54,6 +59,16 @@ class Machine:
         shell = "bash" if user == "root" else f"runuser --login {user}"
         self._port.sendall(f'{shell} -c {shlex.quote(line)} </dev/null; echo "{EXIT_MARK}$?"\n'.encode())
         return self.wait()
+
+    def shut_down(self) -> None:
+        """Have systemd reboot the machine, and wait until the emulator ends instead. Raises NoMachine."""
+        self._port.sendall(b"systemctl reboot\n")
+        self._port.settimeout(HANG_S)
+        try:
+            while self._port.recv(65_536):
+                pass
+        except TimeoutError:
+            raise NoMachine(f"it has not shut down in {HANG_S:.0f} s: see {self._console}") from None
 
     def wait(self) -> int:
         """Show the shell's output up to its next exit code, and return that. Raises NoMachine."""
@@ -81,18 +96,20 @@ class Machine:
 
 
 @contextlib.contextmanager
-def booted(folder: Path, suite: str, say: Say) -> Iterator[Machine]:
-    """The machine on the kernel of a Debian release. It writes to a temporary copy of the disk.
+def booted(folder: Path, suite: str, say: Say, *, keeps_disk: bool = False) -> Iterator[Machine]:
+    """The machine on the kernel of a Debian release. Leaving the block cuts its power.
 
+    Without ``keeps_disk``, it writes to a temporary copy of the disk.
     While it computes, its clock counts instructions, one for each nanosecond. So it sees the same speed
     on every host and under every load, and the tests keep their timeouts.
     """
     console = folder / f"{suite}.log"
+    snapshot = "off" if keeps_disk else "on"
     ours, theirs = socket.socketpair()
     options = f"""
         -accel tcg -icount shift=0 -rtc clock=vm -cpu Nehalem -m 2G -nodefaults -nic none -display none
         -no-reboot -kernel {suite}.linux -initrd {suite}.initrd -serial stdio
-        -drive file=disk,format=raw,if=virtio,snapshot=on -device virtio-serial -device virtio-rng
+        -drive file=disk,format=raw,if=virtio,snapshot={snapshot} -device virtio-serial -device virtio-rng
         -chardev socket,id=shell,fd={theirs.fileno()} -device virtserialport,chardev=shell,name=shell
     """
     kernel = "console=ttyS0 quiet panic=-1 mitigations=off init_on_alloc=0 cryptomgr.notests"
