@@ -91,3 +91,9 @@ async def restore_containers(
         elif current.spec.auto_remove and current.state.status != "created":
             await supervisor.remove_container(current, instance)
     instances.restored.set()
+
+
+async def wait_for_first_starts(instances: ContainerInstanceRegistry, timeout_s: float) -> None:
+    """Wait until each container that starts with its node has started or failed, or for ``timeout_s``."""
+    if attempts := [instance.resuming for instance in instances.by_id.values() if instance.resuming]:
+        await asyncio.wait(attempts, timeout=timeout_s)

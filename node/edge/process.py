@@ -26,7 +26,7 @@ from shoal.machine import descriptor_limit, timeouts
 
 from ..agent import Agent
 from ..config import LanNeighborAddresses, NodeConfig
-from ..containers.node_restart import STOP_TIMEOUT_S
+from ..containers.node_restart import STOP_TIMEOUT_S, wait_for_first_starts
 from ..datapath.drops import EXPLANATIONS, DropReason
 from ..dependencies import NodeIoDependencies
 from ..errors import InvalidParameter, NodeError, TimedOut
@@ -94,6 +94,8 @@ class SupervisorOptions:
     """The node is ready only when it has joined, and sees these members."""
     wrap_api: Callable[[Application], Application] = lambda app: app
     """Wraps the Engine API on the user's socket. The sockets inside containers serve the unwrapped API."""
+    awaits_containers: bool = False
+    """The node is ready only when it has tried to start the containers that have a restart policy."""
     is_durable: bool = True
     """Whether all that the node confirms must survive a power failure of the machine."""
     sigterm_grace_s: float = STOP_TIMEOUT_S
@@ -238,6 +240,8 @@ async def _start_node_components(
     parts.push_async_callback(calls.stop, CALLS_GRACE_S)
     await _start_http_servers(config, agent, clock, parts, supervision)
     await _wait_for_members(agent, supervision.members)
+    if supervision.awaits_containers:
+        await wait_for_first_starts(agent.instances, timeouts.NOTICE_S * timeouts.timeout_scale_factor())
     return store
 
 

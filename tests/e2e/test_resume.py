@@ -114,12 +114,8 @@ def test_everything_is_back_after(options, ending, user):
     assert "2 nodes ready" in user("shoal up -d")
     assert user(identities) == before
     assert user("docker volume ls -q").split() == ["last", "work"]
-    user("docker exec near true")
-    assert user("docker inspect -f {{.State.Running}} near plain halted").split() == [
-        "true",
-        "false",
-        "false",
-    ]
+    states = user("docker inspect -f {{.State.Status}} near plain halted").split()
+    assert states == ["running", "running" if options == "--simulated" else "exited", "exited"]
     user.sees("docker exec near ping -c 1 -W 1 far >/dev/null && echo answers", "answers")
     assert user("docker run --rm -v work:/data alpine cat /data/file 2>/dev/null") == "thesis"
     assert user("docker logs once") == "written"

@@ -115,7 +115,7 @@ class LiveClusterSupervisor:
             self.leases.revoke_leases_of_last_run(cluster)
         for entry in cluster.nodes:
             # In a cluster that has been used, other nodes may have left the swarm.
-            self._fork_agent(entry, [entry] if is_resuming else cluster.nodes)
+            self._fork_agent(entry, [entry] if is_resuming else cluster.nodes, is_resuming=is_resuming)
         self._save_and_announce_cluster_state()
         self.operator_ports.open(cluster.nodes)
 
@@ -140,7 +140,7 @@ class LiveClusterSupervisor:
             signal.signal(number, lambda *_: None)
         self.selector.register(reader, selectors.EVENT_READ, self._handle_signals)
 
-    def _fork_agent(self, entry: NodeEntry, members: list[NodeEntry]) -> None:
+    def _fork_agent(self, entry: NodeEntry, members: list[NodeEntry], *, is_resuming: bool = False) -> None:
         """Fork the process for one node.
 
         The child signals that it is ready by writing to a pipe. If etcd has a quorum, the child first waits
@@ -156,6 +156,7 @@ class LiveClusterSupervisor:
             os.getpid(),
             awaited,
             wrap_api,
+            awaits_containers=is_resuming,
             is_durable=not self.cluster.is_temporary,
             sigterm_grace_s=GRACE_S_MAX,
             read_neighbors=partial(_read_neighbors, self.cluster.name, entry.config.name),
