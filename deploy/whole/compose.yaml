@@ -51,7 +51,7 @@ services:
       - seccomp=seccomp.json # Docker's profile refuses to make namespaces and mounts
       - apparmor=unconfined # Docker's profile refuses mounts
       - systempaths=unconfined # the kernel mounts a new /proc only if no part of the old one is hidden
-    stop_grace_period: 30s
+    stop_grace_period: 80s # its containers get up to a minute
     healthcheck: # the cluster has started, and the ports are open
       test: [CMD, test, -e, /tmp/shoal-ready]
       interval: 30s

@@ -11,7 +11,8 @@ from shoal.advice.suggestions import suggested_command
 from shoal.cli.in_container import compose_hosts
 from shoal.cli.output import print_next_step
 from shoal.cluster import lifecycle
-from shoal.cluster.record import Cluster, ClusterError, cluster_directory_path, stopped_advice
+from shoal.cluster.record import RECORDING, Cluster, ClusterError, cluster_directory_path, stopped_advice
+from shoal.cluster.simulated.recording import RECORDING_BYTES_MAX
 from shoal.cluster.stored_data import volume_names
 
 VOLUMES_SHOWN_MAX = 10
@@ -32,11 +33,14 @@ def stop_and_report(cluster: Cluster) -> None:
             f'cluster "{name}" serves a single run, and cannot be kept: end that run, or delete the cluster '
             f'with "{suggested_command("down", name)}"'
         )
+    if cluster.is_simulated and (cluster.directory / RECORDING).stat().st_size >= RECORDING_BYTES_MAX:
+        rewind = suggested_command("rewind", name)
+        click.echo(f'Warning: its recording is full, so only "{rewind}" can resume cluster {name}.', err=True)
     if not cluster.is_stopped:
         with suppress(OSError):  # the cluster must stop also if its terminal has been closed
             click.echo(f"Stopping cluster {name} and its containers ...", err=True)
     lifecycle.halt(name)
-    click.echo(f"Cluster {name} is stopped, and keeps its data: {stopped_advice(name)}.", err=True)
+    click.echo(f"Cluster {name} is stopped, and keeps its data: {stopped_advice(cluster)}.", err=True)
     suggest_unsetting_docker_host(name)
 
 

@@ -16,9 +16,8 @@ def delete_cluster_directory(directory: Path) -> None:
     Files that a container user such as www-data wrote are owned by a subordinate UID (/etc/subuid). Without
     root, only a keeper can delete them, because its user namespace maps those UIDs.
     """
-    (directory / "cluster.json").unlink(
-        missing_ok=True
-    )  # first, so that a half-deleted cluster never resumes
+    # The record goes first, so that a half-deleted cluster never resumes.
+    (directory / "cluster.json").unlink(missing_ok=True)
     with contextlib.suppress(RecursionError):  # rmtree recurses only 1,000 levels deep
         shutil.rmtree(directory, ignore_errors=True)
     if not directory.exists():

@@ -80,12 +80,15 @@ def check_name_is_free(name: str) -> None:
     cluster, directory = load(name), cluster_directory_path(name)
     if cluster is not None and not cluster.is_stopped:
         raise _already_running(name)
-    if stored_data.find_resumable_cluster(name) is not None:
+    if cluster is not None and stored_data.find_resumable_cluster(name) is not None:
         raise ClusterError(
-            f'cluster "{name}" exists, and is stopped: {stopped_advice(name)}. --name starts another cluster'
+            f'cluster "{name}" exists, and is stopped: {stopped_advice(cluster)}. --name starts another'
         )
     if cluster is None and stored_data.has_data(directory):
-        raise stored_data.cannot_resume(name, f"{directory}/cluster.json is missing")
+        raise ClusterError(
+            f'cluster "{name}" has files, but {directory}/cluster.json is missing: restore that file, or '
+            f'delete the rest with "{suggested_command("down", name)}"'
+        )
 
 
 def _already_running(name: str) -> ClusterError:
@@ -152,7 +155,7 @@ def _start_stored(stored: Cluster, planned: Cluster, progress: Progress) -> Clus
         record = stored.record_path.read_bytes()
         try:
             return start_supervisor(planned, module, progress, *held)
-        except ClusterError:
+        except BaseException:
             # An added node that has started may be in the swarm already, so it must stay in the record.
             if not any(entry.config.directory.exists() for entry in planned.nodes[len(stored.nodes) :]):
                 durable_files.replace_file(stored.record_path, record)
@@ -209,7 +212,7 @@ def delete(name: str) -> bool:
 
 
 stop = delete
-"""The released name of ``delete``. The function that keeps the data is ``halt``."""
+"""The former name of ``delete``. The function that keeps the data is ``halt``."""
 
 
 @ignore_interrupts()

@@ -28,7 +28,7 @@ import msgspec
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster import gateway_client
-from shoal.cluster.locks import is_cluster_directory_locked
+from shoal.cluster.locks import LOCK, is_cluster_directory_locked
 from shoal.cluster.processes import ProcessIdentity, current_boot_id, is_process_alive, is_stopped_by_signal
 from shoal.machine import durable_files
 from shoal.node.config import NodeConfig
@@ -351,9 +351,11 @@ def _decode_path(kind: type, value: object) -> object:
     return Path(str(value))
 
 
-def stopped_advice(name: str) -> str:
-    """Name the two ways on from a stopped cluster."""
-    up, down = suggested_command("up -d", name), suggested_command("down", name)
+def stopped_advice(cluster: Cluster) -> str:
+    """Name the ways on from a stopped cluster."""
+    up, down = suggested_command("up -d", cluster.name), suggested_command("down", cluster.name)
+    if cluster.is_temporary:
+        return f'it has served a single run, and "{down}" deletes it'
     return f'"{up}" resumes it, and "{down}" deletes it with its volumes'
 
 
@@ -361,7 +363,7 @@ def require_running_cluster(name: str) -> Cluster:
     """Return a running cluster, with the hosts that it has now. Raises ClusterError if there is none."""
     cluster = require_cluster(name)
     if cluster.is_stopped:
-        raise ClusterError(f'cluster "{name}" is stopped: {stopped_advice(name)}')
+        raise ClusterError(f'cluster "{name}" is stopped: {stopped_advice(cluster)}')
     return cluster
 
 
@@ -397,8 +399,9 @@ def require_live_cluster(name: str, needed: str) -> Cluster:
 
 
 def cluster_names() -> list[str]:
-    """Return the sorted names of the user's clusters, found by looking for their cluster.json files."""
-    return sorted(path.parent.name for path in home().glob("*/cluster.json"))
+    """Return the sorted names of the user's clusters, with those whose deletion was interrupted."""
+    files = (*home().glob("*/cluster.json"), *home().glob(f"*/{LOCK}"))
+    return sorted({path.parent.name for path in files if NAME.fullmatch(path.parent.name)})
 
 
 def used_address_blocks() -> set[int]:

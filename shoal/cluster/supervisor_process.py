@@ -34,6 +34,7 @@ from shoal.cluster.record import (
     disk_full_message,
     load,
 )
+from shoal.cluster.stored_data import has_data
 from shoal.cluster.supervisor_client import check_started, log_tail
 from shoal.machine import timeouts
 
@@ -55,7 +56,7 @@ def start_supervisor(
     The supervisor inherits the file descriptors ``held``. If ``owner`` is a PID, the cluster stops when that
     process exits. If the start fails, all processes are ended, and the files stay. Raises ClusterError.
     """
-    changes = None
+    changes, is_resuming = None, has_data(cluster.directory)
     try:
         cluster.save_record()
         supervisor, changes = _spawn_supervisor(cluster, module, held, owner)
@@ -63,7 +64,7 @@ def start_supervisor(
         return _wait_ready(cluster.name, identify_process(supervisor.pid), changes, progress)
     except BaseException as error:
         is_full = isinstance(error, Exception) and _is_disk_full(cluster.directory)
-        end_processes(cluster.name, is_graceful=not cluster.is_temporary)
+        end_processes(cluster.name, is_graceful=is_resuming)
         if is_full:
             raise ClusterError(disk_full_message(cluster.directory.parent)) from None
         raise
@@ -125,7 +126,9 @@ def _wait_ready(name: str, supervisor: ProcessIdentity | None, changes: int, pro
         cluster = load(name)
         assert cluster is not None, "the record was written before the supervisor was started"
         progress(cluster)
-        if all(entry.state == "ready" for entry in cluster.nodes):
+        # A simulated cluster resumes with its faults, so its nodes may be dead or frozen.
+        awaited = ("ready", "paused", "dead") if cluster.is_simulated else ("ready",)
+        if all(entry.state in awaited for entry in cluster.nodes):
             return cluster
         for entry in cluster.nodes:
             check_started(entry)

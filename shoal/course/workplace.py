@@ -17,6 +17,7 @@ from shoal.cluster.simulated import lifecycle as launch
 from shoal.cluster.simulated import recording
 from shoal.cluster.simulated.replay import replay
 from shoal.cluster.stored_data import find_resumable_cluster
+from shoal.cluster.stored_options import contradiction
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.course import cluster_checks
 from shoal.course.archives import UnreadableSubmission
@@ -167,13 +168,14 @@ class StudentLabFolder:
         return label.exists() and label.read_text() == str(self.student_seed)
 
     def resume_cluster(self, name: str, *, is_live: bool) -> bool:
-        """Resume this lab's cluster if it is stopped, and return whether it was. Raises ClusterError.
-
-        With ``is_live``, a simulated cluster is not resumed.
-        """
+        """Resume this lab's cluster if it is stopped, and return whether it was. Raises ClusterError."""
         stopped = find_resumable_cluster(name) if self._owns_cluster(name) else None
-        if stopped is None or (is_live and stopped.is_simulated):
+        if stopped is None:
             return False
+        if stopped.is_simulated:
+            if is_live:
+                raise contradiction(name, "has your work, and is simulated", "--live")
+            launch.check_replay_spares_files(stopped)
         lifecycle.resume(ClusterOptions(name), (), lambda _: None)
         return True
 

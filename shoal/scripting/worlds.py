@@ -124,7 +124,7 @@ def live(
                 runner.run(testbed.__aexit__(None, None, None))
     finally:
         if not name:
-            lifecycle.stop(started)
+            lifecycle.delete(started)
 
 
 @contextmanager

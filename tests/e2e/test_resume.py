@@ -255,6 +255,26 @@ def test_saved_moments_outlast_a_stop(user):
 
 
 @long
+def test_a_simulated_cluster_resumes_with_its_dead_and_frozen_hosts(user):
+    user("shoal up -d --simulated; shoal kill node-2; shoal pause node-3; shoal stop; shoal up -d")
+    states = [node["state"] for node in json.loads(user("shoal status --json"))["nodes"]]
+    assert states == ["ready", "dead", "paused"]
+
+
+@long
+def test_a_replay_overwrites_her_files_only_if_she_says_so(user, namespaces):
+    user("mkdir -m 777 out; shoal up -d --simulated --hosts 1")
+    user("docker run -v $PWD/out:/out python python -c pass; shoal stop; shoal up -d")
+    user("""docker run -v $PWD/out:/out python python -c 'print("old", file=open("/out/file", "w"))'""")
+    assert "rewind end" in user("shoal stop; echo edited >out/file; ! shoal up -d")
+    assert user("cat out/file") == "edited"
+    user("shoal rewind end")
+    assert len(user("docker ps -aq").split()) == 2
+    user("shoal stop; shoal rewind start")
+    assert user("docker ps -aq") == ""
+
+
+@long
 def test_of_two_commands_at_once_one_resumes(user):
     user("shoal up -d --hosts 1; docker volume create work; shoal stop")
     said = user("shoal up -d & shoal up -d & wait")

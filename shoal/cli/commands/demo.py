@@ -21,8 +21,7 @@ from shoal.cli.tour.scenes import SCENES
 from shoal.cluster.engine_client import EngineApiError
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, start
-from shoal.cluster.ownership import claim_cluster_name
-from shoal.cluster.record import ClusterError, cluster_directory_path
+from shoal.cluster.record import Cluster, ClusterError, cluster_directory_path
 from shoal.cluster.stored_data import has_data
 
 CLUSTER = "demo"
@@ -46,7 +45,7 @@ def command(step: bool, keep: bool) -> None:
     """
     if step and not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise click.UsageError("--step waits for keys, but this is not a terminal")
-    _claim_cluster_name()
+    _delete_earlier_tour()
     begun = time.monotonic()
     tour = Tour(len(SCENES), step=step)
     tour.print_message("Shoal starts three emulated Docker hosts. They use real etcd, gRPC and VXLAN.")
@@ -76,7 +75,7 @@ def command(step: bool, keep: bool) -> None:
     _print_next_steps(tour, kept=keep)
 
 
-def _claim_cluster_name() -> None:
+def _delete_earlier_tour() -> None:
     """Delete the cluster of an earlier tour. Raises ClusterError if the user's own cluster has its name."""
     directory = cluster_directory_path(CLUSTER)
     if has_data(directory) and not (directory / OF_TOUR).exists():
@@ -85,8 +84,6 @@ def _claim_cluster_name() -> None:
             f'tour, or delete that cluster and its volumes with "{suggested_command("down", CLUSTER)}"'
         )
     delete(CLUSTER)
-    with claim_cluster_name(CLUSTER):
-        (directory / OF_TOUR).touch()
 
 
 def _play_tour(tour: Tour) -> None:
@@ -95,8 +92,13 @@ def _play_tour(tour: Tour) -> None:
     Raises TourEnded, EngineApiError, ClusterError.
     """
     progress, begun = ClusterStartProgress(), time.monotonic()
+
+    def on_progress(cluster: Cluster) -> None:
+        (cluster.directory / OF_TOUR).touch()
+        progress.show_ready_count(cluster)
+
     try:
-        tour.cluster = start(ClusterOptions(name=CLUSTER, settings=OFFLINE), progress.show_ready_count)
+        tour.cluster = start(ClusterOptions(name=CLUSTER, settings=OFFLINE), on_progress)
     finally:
         progress.erase_line()
     tour.report_check_result("etcd and three hosts are running", True, f"{time.monotonic() - begun:.1f} s")

@@ -35,7 +35,7 @@ def command(node: str | None, unset: bool, shell: str, name: str) -> None:
     cluster = require_cluster(name)
     path = cluster.node_by_name(node).config.socket_path
     if cluster.is_stopped:
-        click.echo(f'Warning: cluster "{name}" is stopped: {stopped_advice(name)}.', err=True)
+        click.echo(f'Warning: cluster "{name}" is stopped: {stopped_advice(cluster)}.', err=True)
     host = shlex.quote(f"unix://{path}")
     # With BuildKit, `docker build` would start its own builder instead of using the host's.
     for key, value in (("DOCKER_HOST", host), ("DOCKER_BUILDKIT", "0")):

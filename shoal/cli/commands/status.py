@@ -169,7 +169,7 @@ def command(name: str, as_json: bool) -> None:
         print_json(gathered)
         return
     if gathered["state"] == "stopped":
-        click.echo(f"Cluster {name} is stopped, and keeps its data: {stopped_advice(name)}.")
+        click.echo(f"Cluster {name} is stopped: {stopped_advice(require_cluster(name))}.")
         return
     print_table(COLUMNS, _node_rows(gathered), GAP)
     if services := gathered["services"]:

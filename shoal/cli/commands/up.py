@@ -167,6 +167,10 @@ def _start_or_resume(requested: ClusterOptions, stopped: Cluster | None, *, is_s
         raise stored_options.contradiction(name, "runs in real time", "--simulated")
     if is_simulated or (stopped is not None and stopped.is_simulated):
         _refuse_options_of_live_clusters(requested)
+    if stopped is not None and stopped.is_simulated:
+        from shoal.cluster.simulated.lifecycle import check_replay_spares_files
+
+        check_replay_spares_files(stopped)
     try:
         if stopped is not None:
             cluster = lifecycle.resume(requested, _given_options(), progress.show_ready_count)
@@ -179,7 +183,8 @@ def _start_or_resume(requested: ClusterOptions, stopped: Cluster | None, *, is_s
     if stopped is not None:
         click.echo(f"Resumed cluster {name} with its data.", err=True)
         _report_changes(stopped, cluster)
-    count = "1 node" if len(cluster.nodes) == 1 else f"{len(cluster.nodes)} nodes"
+    ready = sum(entry.state == "ready" for entry in cluster.nodes)
+    count = "1 node" if ready == 1 else f"{ready} nodes"
     click.echo(f"Cluster {name}: {count} ready in {time.monotonic() - begun:.1f} s.", err=True)
     return cluster
 

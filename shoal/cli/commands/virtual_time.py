@@ -13,7 +13,13 @@ from shoal.cli.terminal import set_status_line
 from shoal.cluster.command import WAIT_S_MAX
 from shoal.cluster.lifecycle import send_supervisor_command
 from shoal.cluster.record import ClusterError, require_running_cluster
-from shoal.cluster.simulated.lifecycle import START, checkpoint_names, require_simulated_cluster
+from shoal.cluster.simulated.lifecycle import (
+    END,
+    START,
+    checkpoint_names,
+    require_simulated_cluster,
+    resume_at,
+)
 
 STEP_S = 60.0
 """Virtual seconds between two reports of progress."""
@@ -85,16 +91,24 @@ def rewind(moment: str | None, name: str, as_json: bool) -> None:
     shoal rewind                   the state that was saved last
     shoal rewind before-the-cut
     shoal rewind start             the initial state
+    shoal rewind end               the last state of a stopped cluster
     """
-    cluster = require_simulated_cluster(name)
+    cluster = require_simulated_cluster(name, may_be_stopped=True)
     known = checkpoint_names(cluster)
     if moment is None and known == [START]:
         raise ClusterError(f'no moment is saved: "{suggested_command(f"rewind {START}", name)}" begins again')
     moment = moment or known[-1]
+    if cluster.is_stopped:
+        known.append(END)
     if moment not in known:
         raise ClusterError(f'no moment has the name "{moment}": choose from {", ".join(known)}')
     click.echo(f'Replaying everything up to "{moment}" ...', err=True)
-    now_s = send_supervisor_command(cluster, timeout_s=TIMEOUT_S, command="rewind", moment=moment)["now_s"]
+    if cluster.is_stopped:
+        resume_at(cluster, moment)
+        answer = send_supervisor_command(cluster, command="wait")
+    else:
+        answer = send_supervisor_command(cluster, timeout_s=TIMEOUT_S, command="rewind", moment=moment)
+    now_s = answer["now_s"]
     if as_json:
         print_json({"moment": moment, "now_s": now_s})
         return

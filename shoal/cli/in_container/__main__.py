@@ -34,7 +34,13 @@ from shoal.cli.in_container.user_files import (
     require_own_home,
 )
 from shoal.cluster import lifecycle
-from shoal.cluster.record import ClusterError, cluster_names, load, require_running_cluster
+from shoal.cluster.record import (
+    ClusterError,
+    cluster_directory_path,
+    cluster_names,
+    load,
+    require_running_cluster,
+)
 from shoal.cluster.stored_data import find_resumable_cluster
 from shoal.machine import descriptor_limit, timeouts
 from shoal.node.edge.http.access_control import tls_server_context
@@ -85,7 +91,7 @@ async def _serve_own_hosts() -> None:
 
 async def _start_or_resume_own_hosts(nodes: str) -> None:
     """Start the default cluster with at least ``nodes`` hosts. Raises CalledProcessError if it is new."""
-    if DEFAULT_CLUSTER not in cluster_names():
+    if not cluster_directory_path(DEFAULT_CLUSTER).exists():
         await _run_shoal("up", "--detach", "--nodes", nodes)
         return
     try:
@@ -110,12 +116,16 @@ async def _serve_compose_hosts() -> None:
             break
         await asyncio.sleep(POLL_S)
     again = suggested_command("up -d")
+    greeting = f'docker commands go to node-1. "{again}" prints the address of the live page.'
     try:
         _, page = await asyncio.to_thread(compose_hosts.connect)
         print(f"See the cluster in your browser: {page}", file=sys.stderr)
     except ClusterError as error:
-        print(f'Warning: {error}. "{again}" tries again', file=sys.stderr)
-    _report_ready(f'docker commands go to node-1. "{again}" prints the address of the live page.')
+        greeting = (
+            f"Warning: at its start, the console could not connect to the hosts of Compose: {error}.\n"
+            f'"{again}" connects if you have no other cluster "{DEFAULT_CLUSTER}".'
+        )
+    _report_ready(greeting)
     await watching
 
 
@@ -128,14 +138,19 @@ def _report_ready(greeting: str) -> None:
 
 
 async def _stop_all_clusters() -> None:
-    """Stop the console's own clusters and keep them. Delete connections, and the clusters of single runs."""
-    for name in cluster_names():
-        try:
-            cluster = load(name)
-            is_kept = cluster is not None and not (cluster.is_remote or cluster.is_temporary)
-            await asyncio.to_thread(lifecycle.halt if is_kept else lifecycle.delete, name)
-        except ClusterError as error:  # the user needs the console to repair that
-            print(f"Warning: {error}", file=sys.stderr)
+    await asyncio.gather(*(asyncio.to_thread(_stop_cluster, name) for name in cluster_names()))
+
+
+def _stop_cluster(name: str) -> None:
+    """Stop one of the console's own clusters and keep it. Delete a connection, or a single run's cluster."""
+    try:
+        cluster = load(name)
+        if cluster is not None and (cluster.is_remote or cluster.is_temporary):
+            lifecycle.delete(name)
+        else:
+            lifecycle.halt(name)
+    except ClusterError as error:  # the user needs the console to repair that
+        print(f"Warning: {error}", file=sys.stderr)
 
 
 async def _start_port_relays() -> None:

@@ -19,6 +19,7 @@ import gc
 import os
 import select
 import selectors
+import shutil
 import signal
 import sys
 import time
@@ -44,6 +45,7 @@ from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load
 from shoal.cluster.stored_data import has_data
 from shoal.linux.syscalls import pidfd_open
 from shoal.node.config import LanNeighborAddresses
+from shoal.node.edge.keeper.disk.fault_files import FAULTS
 from shoal.versions.code_digest import code_digest
 
 if TYPE_CHECKING:
@@ -113,6 +115,8 @@ class LiveClusterSupervisor:
         gc.enable()
         if is_resuming:
             self.leases.revoke_leases_of_last_run(cluster)
+            for faults in cluster.directory.glob(f"*/{FAULTS}"):
+                shutil.rmtree(faults)
         for entry in cluster.nodes:
             # In a cluster that has been used, other nodes may have left the swarm.
             self._fork_agent(entry, [entry] if is_resuming else cluster.nodes, is_resuming=is_resuming)

@@ -41,7 +41,7 @@ def temporary_cluster(
     try:
         yield name
     finally:
-        lifecycle.stop(name)
+        lifecycle.delete(name)
 
 
 def required_etcd_member_count(scenario: Scenario) -> int:

@@ -183,7 +183,7 @@ def _cluster_docker_socket(scenario: Scenario, cluster: str) -> Iterator[Path]:
     try:
         yield started.nodes[0].config.socket_path
     finally:
-        lifecycle.stop(name)
+        lifecycle.delete(name)
 
 
 def _pulled_layers(engine: EngineClient) -> set[str]:
