@@ -10,7 +10,7 @@ x-python: &python
     RECONNECT: ${RECONNECT:-bug}
 services:
   proxy:
-    image: nginx
+    image: nginx:built-in
     ports: ["${SHOP_PORT:-18480}:80"]
     volumes: ["./nginx/${RESOLVE:-bug}:/etc/nginx/conf.d:ro"]
     restart: unless-stopped
@@ -26,7 +26,7 @@ services:
     <<: *python
     command: [python, /srv/worker.py]
   redis:
-    image: redis
+    image: redis:built-in
     command: [redis-server, --appendonly, "yes", --appendfsync, always]
     volumes: ["data:/data"]
     restart: unless-stopped

@@ -143,9 +143,11 @@ class Containers:
         new_volumes = await self._records.add(container, volumes)
         await self._volumes.create_volume_directories(new_volumes)
         self._supervisor.emit(container, "create")
-        notices = _deduplicate_user_notices(
-            self._shown_notices, _built_in_substitute_warning(spec.image, image), notice
-        )
+        notices = _deduplicate_user_notices(self._shown_notices, notice)
+        if record.id in catalogue.built_in_image_records() and (
+            stand_in := catalogue.stand_in_warning(parse_image_reference(spec.image), image)
+        ):
+            notices = [stand_in, *notices]
         return container.id, [*notices, *warnings, *self._sandboxes.port_warnings(container)]
 
     async def remove(self, term: str, *, force: bool, volumes: bool = False, link: bool = False) -> None:
@@ -335,19 +337,6 @@ class Containers:
 def _grace_period_s(container: ContainerRecord, timeout_s: int | None) -> int:
     """Return the seconds that `docker stop` waits before SIGKILL. A negative value means forever."""
     return stop_grace_s(container) if timeout_s is None else timeout_s
-
-
-def _built_in_substitute_warning(reference: str, image: catalogue.Image) -> str:
-    """Return a warning that Shoal's built-in image stands in for a specific version, such as nginx:1.27.
-
-    The result is empty if the user asked for no specific version, or got the original image.
-    """
-    name = parse_image_reference(reference)
-    return (
-        image.imitation_warning
-        if name.repository_name == image.name and name.digest_or_tag not in ("latest", catalogue.TAG)
-        else ""
-    )
 
 
 def _deduplicate_user_notices(shown: set[str], *notices: str) -> Sequence[str]:

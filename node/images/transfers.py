@@ -120,7 +120,8 @@ class ImageTransferManager:
         if self.find_local_image(str(name)) is None:
             await self._images.add(catalogue.built_in_image_records()[built_in.id], [str(name)], "pull")
         await report_progress({"status": f"{name} is not pulled: {reason}"})
-        await report_progress({"status": f"Status: {built_in.imitation_warning}"})
+        remedy = f'With a registry, "{catalogue.pull_command(name, built_in)}" gets the original'
+        await report_progress({"status": f"Status: {built_in.imitation_warning}. {remedy}"})
         return self._images.find(str(name))
 
     async def pull_quietly(self, term: str) -> ImageRecord:

@@ -165,6 +165,31 @@ def can_only_name_built_in_image(name: ImageReference) -> bool:
     return name.tag == TAG or name.repository_name == "host" or name.digest in built_in_image_records()
 
 
+def is_stand_in(name: ImageReference, image: Image) -> bool:
+    """Return whether the user gets an imitation, ``image``, under a name that does not ask for one.
+
+    The tag `built-in` asks for it, and so does `python` without a version, which means the user's own Python.
+    """
+    is_own_python = image.name == "python" and name.digest_or_tag in ("latest", image.id)
+    return bool(image.imitation_warning) and name.tag != TAG and not is_own_python
+
+
+def pull_command(name: ImageReference, image: Image) -> str:
+    """Return the command that gets the original of the built-in ``image``, which the user calls ``name``."""
+    if name.repository_name != image.name:
+        return f"docker pull {image.name}"
+    tag = "" if name.tag in ("", "latest") else f":{name.tag}"
+    digest = "" if name.digest in ("", image.id) else f"@{name.digest}"
+    return f"docker pull {image.name}{tag}{digest}"
+
+
+def stand_in_warning(name: ImageReference, image: Image) -> str:
+    """Return a host's warning that ``image`` stands in for ``name``, with the remedy; "" if it does not."""
+    if not is_stand_in(name, image):
+        return ""
+    return f'{image.imitation_warning}. On a live host, "{pull_command(name, image)}" gets the original'
+
+
 def image_from_base_and_layers(files: ImageBaseAndLayers, name: str) -> Image:
     """Return the Image whose root filesystem consists of the base image and layers in ``files``.
 

@@ -209,7 +209,8 @@ class Experiment:
             result = Result(title=scenario.title, world=WORLD, seed=seed)
             return result.with_further_outcome(RUN_IS_COMPLETE.unchecked(str(error)))
         save_run_input_hashes(inputs := self._prepared.input_hashes_for_replay(scenario, without))
-        self._last = last = result_of(message, inputs, self._boot), message
+        result = result_of(message, inputs, self._boot)
+        self._last = last = structs.replace(result, notes=(*self._prepared.notes, *result.notes)), message
         return last[0]
 
     def forward_progress_line(self, said: Said, emit: Emit) -> None:

@@ -76,6 +76,7 @@ class PreparedGuestFiles:
             )
         except GuestExitedEarly as error:
             raise Unsupported(f"an image cannot be unpacked: {error}") from None
+        self.notes = tuple(self._images.notes)
         self._python = scenario.settings.get("python") or sys.executable
         own_images = pack_built_in_images(self._images.built_in, Path(self._python), downloads=downloads)
         environment = None

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from shoal.masking.known import known_secrets
+from shoal.report.summary import engine_choice_lines
 from shoal.scenario.results.outcomes import COMES_BACK, SWARM_RECOVERS
 from shoal.scenario.results.result import Result
 
@@ -49,7 +50,7 @@ def junit(results: Sequence[Result]) -> str:
     root = ElementTree.Element("testsuites")
     for result in results:
         name = f"{result.title} ({result.world}, seed {result.seed})"
-        notes = "\n".join(result.notes)
+        notes = "\n".join([*result.notes, *engine_choice_lines("", result.stubs)])
         root.append(build_test_suite(name, result.title, _test_cases(result), result.lasted_s, notes))
     return as_xml(root)
 

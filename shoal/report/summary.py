@@ -109,6 +109,7 @@ def engine_choice_lines(reason: str, stubs: Sequence[str]) -> Iterator[str]:
         yield f"played {reason}"
     if stubs:
         yield f"built-in stubs stood in for {', '.join(stubs)}; --guest runs real programs"
+        yield 'for an original image, also name its version, and run "docker pull NAME:VERSION"'
 
 
 def verdict_line(verdict: Verdict, title: str) -> str:

@@ -121,7 +121,7 @@ def test_a_bind_mount_can_be_a_data_folder(sh, command, request):
 @pytest.mark.long
 def test_a_script_gets_a_copy_and_a_warning(sh):
     sh.write({"db": {**SERVER, "volumes": ["./data:/d"]}})
-    script = "import shoal\nwith shoal.live() as swarm: swarm.compose('compose.yaml')['db'].execute('rm', '/d/rows')"
+    script = "import shoal\nwith shoal.live() as s: s.compose('compose.yaml')['db'].execute('rm', '/d/rows')"
     assert "a private copy of ./data" in sh(f'cd app; {sys.executable} -c "{script}"')
 
 
@@ -135,9 +135,7 @@ def test_try_and_its_saved_scenario_work_on_a_copy(sh):
             "app": {**IDLE, "image": "redis:built-in"},
         }
     )
-    said = sh(
-        "cd app; shoal try --budget 30s --outage 3s --settle 5s --in app -- redis-cli -h db save || test $? = 3"
-    )
+    said = sh("cd app; shoal try --budget 30s --outage 3s --in app -- redis-cli -h db save || test $? = 3")
     assert said.index("a private copy of ./data") < said.find("] "), said
     assert "a private copy of ./data" in sh("cd app; fails shoal play shoal-try/no-restart-policy-db.yaml")
 

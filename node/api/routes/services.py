@@ -9,9 +9,11 @@ from msgspec.structs import replace
 from ...images.content import ANONYMOUS
 from ...interfaces import HostPort
 from ...model.network import ANY_IPV4
+from ...model.reference import parse_image_reference
 from ...model.service_spec import ServiceSpec
+from ...runtime import catalogue
 from ...services.default_values import with_defaults
-from ...services.validate_service import template_warnings
+from ...services.validate_service import is_valid_image_reference, template_warnings
 from .. import filters as by
 from .. import select_services as select
 from ..backend import EngineApiBackend
@@ -33,6 +35,7 @@ class ServiceRoutes:
         self._tasks = backend.tasks
         self._outside = backend.outside
         self._limit = backend.limit
+        self._transfers = backend.transfers
 
     @route("GET", "/services")
     async def list_services(self, request: Request) -> Answer:
@@ -75,7 +78,23 @@ class ServiceRoutes:
         wanted = [HostPort("", protocol, ANY_IPV4, number) for number, protocol in sorted(ports)]
         private = [NO_CREDENTIALS] if parse_registry_auth_header(request) != ANONYMOUS else []
         closed = [str(error) for port in wanted if (error := self._outside.unavailable_error(port))]
-        return [*closed, *private, *template_warnings(spec)] or None
+        return [*closed, *private, *template_warnings(spec), *self._stand_in_warnings(spec)] or None
+
+    def _stand_in_warnings(self, spec: ServiceSpec) -> list[str]:
+        """Warn if tasks may run an imitation. For `latest`, other hosts do even if this one has pulled it."""
+        container = spec.task_template.container_spec
+        if container is None or not is_valid_image_reference(container.image):
+            return []  # the validation refuses it
+        name, found = (
+            parse_image_reference(container.image),
+            self._transfers.find_local_image(container.image),
+        )
+        image = catalogue.find_built_in_image(name.repository_name)
+        is_imitated = name.digest_or_tag == "latest" or (
+            found and found.id in catalogue.built_in_image_records()
+        )
+        warning = catalogue.stand_in_warning(name, image) if image and is_imitated else ""
+        return [f"On each host that has not pulled it, {warning}"] if warning else []
 
     @route("POST", "/services/{id}/update")
     async def update_service(self, request: Request, term: str) -> Answer:

@@ -82,7 +82,9 @@ def _warn_if_simulated(tour: Tour, image: str) -> None:
     The tour runs offline, so it does not download the missing programs.
     """
     engine = tour.engine_client("node-1")
-    created = engine.request_json("POST", "/containers/create", {"Image": image}, timeout_s=None)
+    created = engine.request_json(
+        "POST", "/containers/create", {"Image": f"{image}:built-in"}, timeout_s=None
+    )
     runtime = engine.request_json("GET", f"/containers/{created['Id']}/json")["HostConfig"]["Runtime"]
     engine.request_json("DELETE", f"/containers/{created['Id']}")
     if runtime == "simulated":

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import datetime
@@ -63,6 +63,12 @@ class NodeCrashLogScanner:
                     at = datetime.fromisoformat(fields["timestamp"]).timestamp() + host.clock.wall_offset_s()
                     self._crashes.record_event(at, node, fields["event"], fields)
                     self._record_trouble(node, fields)
+
+    def accept_stand_ins(self, images: Collection[str]) -> None:
+        """Forget the failed pulls of these images so far, because the run accepts their imitations."""
+        self.scan_new_lines()
+        for key in [key for key in self.stand_ins if key[1] in images]:
+            self.troubles.pop(self.stand_ins.pop(key), None)
 
     def _read_new_lines(self, node: str) -> list[str]:
         host, lines = self._hosts[node], []

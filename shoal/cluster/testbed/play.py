@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from shoal.cluster import lifecycle
 from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, ComposeProjectRunner, Log, read_model
 from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
-from shoal.cluster.testbed.images.wanted import wanted_images
+from shoal.cluster.testbed.images.wanted import used_images
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.refusals import (
     check_cluster_fits_scenario,
@@ -109,8 +109,8 @@ def _supply_images(
     scenario: Scenario, model: Mapping[str, Any] | None, cluster: str, log: Log | None, *, local_images: bool
 ) -> ImageSupplier:
     project = DeployableComposeProject.from_compose_model(model, scenario) if model else None
-    wanted, hosts = wanted_images(scenario, project), hosts_of_cluster(cluster)
-    images = ImageSupplier(wanted, hosts, log or (lambda _: None), local_images=local_images)
+    used, hosts = used_images(scenario, project), hosts_of_cluster(cluster)
+    images = ImageSupplier(used, hosts, log or (lambda _: None), local_images=local_images)
     images.prepare()
     return images
 

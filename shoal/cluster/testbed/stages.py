@@ -14,8 +14,9 @@ from msgspec.structs import replace
 from shoal.cluster import lifecycle
 from shoal.cluster.testbed.call_follower import CallFollower
 from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, ComposeProjectRunner
+from shoal.cluster.testbed.images.stand_ins import preferring_original
 from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
-from shoal.cluster.testbed.images.wanted import wanted_images
+from shoal.cluster.testbed.images.wanted import used_images
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.temporary import IDLE_PAUSE_S, temporary_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
@@ -45,13 +46,13 @@ def run_experiments_on_live_cluster(
     Return the notes on images and mounts. Raises Unsupported, ClusterError and KeyboardInterrupt.
     """
     with temporary_cluster(planner.scenario, progress, planner.project.model, saves_cpu=True) as cluster:
-        wanted = wanted_images(planner.scenario, planner.project)
-        images = ImageSupplier(wanted, hosts_of_cluster(cluster), output.log, local_images=local_images)
+        used = [*map(preferring_original, used_images(planner.scenario, planner.project))]
+        images = ImageSupplier(used, hosts_of_cluster(cluster), output.log, local_images=local_images)
         images.prepare()
         planner.recorder.add_notes(*images.notes)
         notes = dict.fromkeys(images.notes)
         run_until_interrupt(
-            planner.run(partial(_deploy_project_for_experiments, cluster, planner, output, notes))
+            planner.run(partial(_deploy_project_for_experiments, cluster, planner, output, images, notes))
         )
     return [*notes]
 
@@ -78,7 +79,11 @@ def require_published_ports_free(project: DeployableComposeProject, warn: Callab
 
 @asynccontextmanager
 async def _deploy_project_for_experiments(
-    cluster: str, planner: FaultExperimentRunner, output: ComposeProgressLogger, notes: dict[str, None]
+    cluster: str,
+    planner: FaultExperimentRunner,
+    output: ComposeProgressLogger,
+    images: ImageSupplier,
+    notes: dict[str, None],
 ) -> AsyncIterator[ProjectUnderTest]:
     """Start the Compose project for experiments of `shoal try`, and remove it with its volumes afterwards.
 
@@ -88,6 +93,7 @@ async def _deploy_project_for_experiments(
     scenario = project.add_networks_and_client_container(planner.scenario)
     calls = CallLog(_services_by_container(project), TESTS)
     async with LiveTestbed(cluster, observes=False, is_new=is_first, times_output=False) as testbed:
+        testbed.crash_logs.accept_stand_ins(images.missing_originals)
         log = output.log if is_first else lambda _: None
         running = ComposeProjectRunner(project, testbed, log, output.warn_once, builds=is_first)
         testbed.undo_first.append(running.compose_down)

@@ -26,8 +26,9 @@ from shoal.cluster.record import require_running_cluster
 from shoal.cluster.testbed.compose.runner import build_images
 from shoal.cluster.testbed.images.copies import layer_stores_folder
 from shoal.cluster.testbed.images.hosts import HostImages
+from shoal.cluster.testbed.images.stand_ins import describe_stand_in, stand_in_for
 from shoal.cluster.testbed.images.supply import ImageSupplier
-from shoal.cluster.testbed.images.wanted import WantedImage, is_built_in_image, wanted_images
+from shoal.cluster.testbed.images.wanted import WantedImage, is_built_in_image, is_wanted, used_images
 from shoal.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive, proc_fd_path_of
 from shoal.guest.inputs import RunInputHash, sha256_of_values
 from shoal.guest.kernel.build import temporary_file_in_cache
@@ -79,6 +80,8 @@ class ScenarioImageArchives:
 
     built: set[str] = field(default_factory=set)
     """The layers that the project's Dockerfiles have made."""
+    notes: list[str] = field(default_factory=list)
+    """For the result: where the images come from."""
 
     def any_image_refers_to_folder(self, folder: Path) -> bool:
         """Return whether any image derived from the built-in image `python` refers to the path ``folder``.
@@ -134,16 +137,22 @@ def collect_scenario_images(
     images.needs_group_0 = any(
         IN_GROUP_0.fullmatch(service.get("user", "")) or service.get("group_add") for service in services
     )
-    wanted = wanted_images(scenario, project)
-    if not (sources.cluster or has_builds or wanted) and all(map(is_built_in_image, needed | later)):
+    used = used_images(scenario, project)
+    if not (sources.cluster or has_builds or any(map(is_wanted, used))) and all(
+        map(is_built_in_image, needed | later)
+    ):
         images.built_in |= {
             image.name for name in needed | later if (image := catalogue.find_built_in_image(name))
         }
+        images.notes = [
+            *dict.fromkeys(describe_stand_in(use, image) for use in used if (image := stand_in_for(use)))
+        ]
         return images
     with _cluster_docker_socket(scenario, sources.cluster) as socket:
         host = HostImages(socket)
-        supplier = ImageSupplier(wanted, {"node-1": host}, progress.log, local_images=sources.local_images)
+        supplier = ImageSupplier(used, {"node-1": host}, progress.log, local_images=sources.local_images)
         supplier.prepare()
+        images.notes = supplier.notes
         for note in supplier.notes:
             progress.log(f"note: {note}")
         if project:

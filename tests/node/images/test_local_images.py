@@ -117,8 +117,10 @@ def test_the_option_leaves_the_engine_alone(user, play):
 
 
 @pytest.mark.long
-def test_try_takes_an_image(user, place):
-    (place / "compose.yaml").write_text(json.dumps({"services": {"app": {"image": "mine:1", **SLEEP}}}))
+@pytest.mark.parametrize("name", ["mine:1", "nginx"])
+def test_try_takes_an_image(user, place, name):
+    user(f"docker tag mine:1 {name}")
+    (place / "compose.yaml").write_text(json.dumps({"services": {"app": {"image": name, **SLEEP}}}))
     said = user("shoal try --budget 1s --in app -- true || true")
     assert "is taken from docker" in said
     assert "does not start" not in said

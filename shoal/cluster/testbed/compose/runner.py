@@ -22,7 +22,11 @@ from shoal.cluster.testbed.compose.readiness import ProjectStartFailed, wait_for
 from shoal.cluster.testbed.compose.refusals import describe_unsupported_keys
 from shoal.cluster.testbed.compose.removal import remove_project
 from shoal.cluster.testbed.compose.volumes import volumes_by_host
-from shoal.cluster.testbed.compose.warnings import parse_compose_warnings, parse_engine_warnings
+from shoal.cluster.testbed.compose.warnings import (
+    latest_stand_in_warning,
+    parse_compose_warnings,
+    parse_engine_warnings,
+)
 from shoal.cluster.testbed.compose_files import (
     COMPOSE_VARIABLES,
     compose_command,
@@ -381,7 +385,10 @@ class ComposeProjectRunner:
             options += ["--no-recreate"] if count > 1 else []
             output = await self._run_compose(node, "up", *options, service, services={service: replica})
             for warning in parse_engine_warnings(output, service):
-                self._warn(warning)
+                # `image: nginx` is no mistake, so it must not fail a script that treats warnings as errors.
+                (self._log if warning == latest_stand_in_warning(service, replica["image"]) else self._warn)(
+                    warning
+                )
         for number, (name, container) in enumerate(here.items(), start=1):
             renamed = await self._testbed.request(
                 node, "POST", f"/containers/{NAME}-{service}-{number}/rename?name={name}"

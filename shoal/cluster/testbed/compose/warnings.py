@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+from shoal.node.model.reference import parse_image_reference
+from shoal.node.runtime import catalogue
 from shoal.node.text import without_terminal_codes
 
 WARNING = re.compile(r'\blevel=warning msg="((?:[^"\\]|\\.)+)"|^\s*(?:WARN\[\d+\]|WARNING:|!) (.+)')
@@ -22,3 +24,10 @@ def parse_engine_warnings(output: str, service: str) -> list[str]:
     """Extract the Docker engine's warnings about ``service`` from the output of `docker compose up`."""
     matches = map(HOST_WARNING.fullmatch, output.splitlines())
     return [f"{service}: {found[2]}" for found in matches if found and found[1] == service]
+
+
+def latest_stand_in_warning(service: str, image: str) -> str:
+    """Return the engine warning of a service whose image, named without a version, is an imitation."""
+    if (built_in := catalogue.find_built_in_image(image)) is None:
+        return ""
+    return f"{service}: {catalogue.stand_in_warning(parse_image_reference(built_in.name), built_in)}"

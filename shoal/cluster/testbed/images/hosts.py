@@ -77,8 +77,10 @@ class HostImages:
             lines = self._transfer(f"/images/create?fromImage={image}&platform={quote(platform)}")
         if self.find_id(name) in catalogue.built_in_image_records():
             # The registry has failed, and a stand-in is not the user's system.
-            self.engine.request_json("DELETE", f"/images/{quote(name)}")
             reason = next((line for line in lines if "is not pulled" in line), "its registry has failed")
+            if parse_image_reference(name).digest_or_tag == "latest":  # the pull has not added this name
+                raise ImageTransferFailed(reason)
+            self.engine.request_json("DELETE", f"/images/{quote(name)}")
             raise ImageTransferFailed(
                 f"{reason}. To choose built-in images, set SHOAL_NODE_INTERNET=false and no registry_mirror"
             )

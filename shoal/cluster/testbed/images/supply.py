@@ -17,7 +17,8 @@ from shoal.cluster.testbed.images.local_engines import (
     LocalEngines,
     LocalImage,
 )
-from shoal.cluster.testbed.images.wanted import WantedImage
+from shoal.cluster.testbed.images.stand_ins import describe_stand_in, stand_in_for
+from shoal.cluster.testbed.images.wanted import WantedImage, is_built_in_image, is_wanted
 from shoal.judge.verdict import DiscountedFinding, Finding, discount, discount_findings
 from shoal.node.errors import NodeError
 from shoal.node.model.image import short_digest
@@ -34,21 +35,24 @@ def hosts_of_cluster(cluster: str) -> dict[str, HostImages]:
 
 
 class ImageSupplier:
-    """Brings the images ``wanted`` to ``hosts``. It asks the user's engine only with ``local_images``."""
+    """Brings the images ``used`` to ``hosts``. It asks the user's engine only with ``local_images``."""
 
     def __init__(
         self,
-        wanted: Sequence[WantedImage],
+        used: Sequence[WantedImage],
         hosts: Mapping[str, HostImages],
         log: Callable[[str], None],
         *,
         local_images: bool,
     ) -> None:
-        self._wanted, self._hosts, self._log = wanted, hosts, log
+        self._used, self._hosts, self._log = used, hosts, log
+        self._wanted = [*filter(is_wanted, used)]
         self._engines = LocalEngines(is_enabled=local_images)
         self.notes: list[str] = []
-        """For the result: which images come from the user's engine, and which are not built."""
+        """For the result: which images come from the user's engine, are imitations, or are not built."""
         self.taken_layers: set[str] = set()
+        self.missing_originals: set[str] = set()
+        """The names without a version whose pull has failed, so that they mean built-in images."""
 
     def prepare(self) -> None:
         """Take the user's images, and pull the others that the set-up needs. Raises Unsupported.
@@ -75,6 +79,28 @@ class ImageSupplier:
                     f"Shoal does not build {use.name}, because {use.buildkit_feature} needs BuildKit: "
                     "after a change, run docker compose build"
                 )
+        for use in self._used:
+            if image := stand_in_for(use):
+                try:
+                    self._pull_original_or_note(use, image)
+                except EngineApiError as error:
+                    raise Unsupported(f"the image {use.name} cannot be inspected: {error}") from None
+
+    def _pull_original_or_note(self, use: WantedImage, imitation: catalogue.Image) -> None:
+        may_pull = use.prefers_original and is_built_in_image(use.name) and use.pull_policy != "never"
+        name = str(parse_image_reference(use.name))
+        for node, host in self._hosts_of(use).items():
+            if host.find_id(name) != imitation.id:
+                continue
+            if may_pull and name not in self.missing_originals:
+                self._log(f"Pulling {use.name} on {node}")
+                try:
+                    host.pull(name, use.platform)
+                    continue
+                except ImageTransferFailed as error:
+                    self.missing_originals.add(name)
+                    self._log(f"Using the built-in {use.name}: {error}")
+            self._note(describe_stand_in(use, imitation))
 
     def require(self, use: WantedImage) -> None:
         """Pull an image on the hosts that lack it. Raises Unsupported."""

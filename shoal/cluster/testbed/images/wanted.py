@@ -30,8 +30,8 @@ class WantedImage:
     platform: str = ""
     pull_policy: str = ""
     """As in Compose: "always" rules out the user's engine, and "never" the registry."""
-    is_base: bool = False
-    """Whether a build starts from it. A build prefers the original to a built-in image."""
+    prefers_original: bool = False
+    """Whether even a name without a version means the original, as after FROM and in `shoal try`."""
     buildkit_feature: str = ""
     """Why Shoal cannot build it, although its service has a `build`."""
     step: int | None = None
@@ -42,6 +42,16 @@ class WantedImage:
 
 def wanted_images(scenario: Scenario, project: DeployableComposeProject | None) -> list[WantedImage]:
     """Return the uses of images that are neither built in nor built by the project."""
+    return [use for use in used_images(scenario, project) if is_wanted(use)]
+
+
+def is_wanted(use: WantedImage) -> bool:
+    """Return whether to look for an image outside Shoal."""
+    return bool(use.prefers_original or use.buildkit_feature) or not is_built_in_image(use.name)
+
+
+def used_images(scenario: Scenario, project: DeployableComposeProject | None) -> list[WantedImage]:
+    """Return the uses of all images that the project does not build."""
     uses = list(_images_of_scenario(scenario))
     built = set()
     if project:
@@ -52,8 +62,7 @@ def wanted_images(scenario: Scenario, project: DeployableComposeProject | None) 
                     *map(_full_name, (image_of(project.model, name), *service["build"].get("tags", ())))
                 }
     # An invalid name is left to the host, which refuses it where it is used.
-    foreign = [use for use in dict.fromkeys(uses) if _full_name(use.name) not in (None, *built)]
-    return [use for use in foreign if use.is_base or use.buildkit_feature or not is_built_in_image(use.name)]
+    return [use for use in dict.fromkeys(uses) if _full_name(use.name) not in (None, *built)]
 
 
 def is_built_in_image(name: str) -> bool:
@@ -103,10 +112,13 @@ def _images_of_project(project: DeployableComposeProject) -> Iterator[WantedImag
                 host,
                 service.get("platform", ""),
                 service.get("pull_policy", ""),
+                prefers_original=service.get("pull_policy") == "always",
                 buildkit_feature=service.get(NOT_BUILT, ""),
             )
     for host in project.nodes:
         for name in project.services_to_build_on_host(host, dockerfiles):
             build = services[name]["build"]
             for base, platform in needs_of_build(build).bases.items():
-                yield WantedImage(base, host, platform, "always" if build.get("pull") else "", is_base=True)
+                yield WantedImage(
+                    base, host, platform, "always" if build.get("pull") else "", prefers_original=True
+                )

@@ -1,0 +1,30 @@
+"""Tells which images of a run may be Shoal's imitations, and words the note on each."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from shoal.cluster.testbed.images.wanted import WantedImage, is_wanted
+from shoal.node.images.images import built_in_substitute_for
+from shoal.node.model.reference import parse_image_reference
+from shoal.node.runtime import catalogue
+
+
+def stand_in_for(use: WantedImage) -> catalogue.Image | None:
+    """Return the imitation that can take an image's place; None if there is none, or the name asks for it."""
+    image = built_in_substitute_for(name := parse_image_reference(use.name))
+    return image if image and catalogue.is_stand_in(name, image) else None
+
+
+def preferring_original(use: WantedImage) -> WantedImage:
+    """Return a use that takes an imitation only if the original cannot be had."""
+    return replace(use, prefers_original=True) if stand_in_for(use) else use
+
+
+def describe_stand_in(use: WantedImage, image: catalogue.Image) -> str:
+    """Return the note for a report that the built-in ``image`` has stood in, with the way to the original."""
+    pull = catalogue.pull_command(parse_image_reference(use.name), image)
+    remedy = f'run "{pull}"' if is_wanted(use) else f'name a version, and run "{pull}:VERSION"'
+    return (
+        f"{use.name} is Shoal's built-in imitation, not the original. For that, {remedy} with your own engine"
+    )

@@ -1,0 +1,67 @@
+"""An imitation is never silent, and `shoal try` prefers the original."""
+
+import json
+import socket
+
+import pytest
+
+from tests.node.images.making import busybox, image
+from tests.node.images.registries import publish
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+
+IMITATION = "built-in imitation, not the original"
+TRY = "shoal try --budget 1s --in app {} -- true"
+
+
+@pytest.mark.parametrize("name", ["nginx", "alpine:3.22"])
+def test_each_container_gets_the_warning_on_stderr(sh, name):
+    for _ in range(2):
+        assert f'"docker pull {name}"' in sh(f"docker rm $(docker create {name})")
+
+
+@pytest.mark.parametrize("name", ["python", "host", "nginx:built-in", "base"])
+def test_other_names_get_none(sh, name):
+    assert "original" not in sh(f"docker rm $(docker create {name})")
+
+
+def test_services_and_builds_get_it(sh):
+    for command in (
+        "docker service create -d --name idle --replicas 0 nginx; docker service rm idle",
+        "echo 'FROM nginx' | docker build -",
+    ):
+        assert '"docker pull nginx"' in sh(command)
+
+
+@pytest.fixture
+def project(tmp_path):
+    service = {"image": "busybox", "command": ["sleep", "999"]}
+    (tmp_path / "compose.yaml").write_text(json.dumps({"services": {"app": service}}))
+    (tmp_path / "s.yaml").write_text("{title: t, compose: compose.yaml, nodes: 1, lasts: 1s}")
+    return tmp_path
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("command", ["shoal play s.yaml {}", "shoal sim s.yaml {}", TRY])
+def test_each_report_says_it(sh, project, command):
+    sh(command.format("--json --junit r.xml") + " >r.json || test $? = 3", project)
+    for report in ("r.json", "r.xml"):
+        assert IMITATION in (text := (project / report).read_text())
+        assert "docker pull busybox" in text
+
+
+@pytest.mark.long
+def test_try_takes_the_original_if_a_registry_has_it(sh, project, registry):
+    def run(mirror):
+        settings = f"SHOAL_NODE_REGISTRY_MIRROR=http://{mirror} SHOAL_NODE_LAYER_STORE={sh.layers}-of-try"
+        sh(f"{settings} {TRY.format('--json')} >r.json || test $? = 3", project)
+        result = json.loads((project / "r.json").read_text())
+        assert "budget" in result["stopped"]
+        return str(result["notes"])
+
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        assert IMITATION in run(f"127.0.0.1:{closed.getsockname()[1]}")
+    assert IMITATION in run(registry)
+    publish(image([busybox()]), f"{registry}/library/busybox:latest")
+    assert IMITATION not in run(registry)
