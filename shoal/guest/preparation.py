@@ -23,7 +23,7 @@ from shoal.guest.archives.built_in import pack_built_in_images
 from shoal.guest.archives.closed_folders import pack_mounted_files
 from shoal.guest.archives.cpio import CachedArchive, proc_fd_path_of
 from shoal.guest.archives.environment import VirtualEnvironment
-from shoal.guest.archives.mounts import GuestMountMapper, mounted_paths
+from shoal.guest.archives.mounts import GuestMountMapper, mounted_paths, paths_used_with_own_id
 from shoal.guest.dates import guest_clock_start_date
 from shoal.guest.inputs import RunInputHash, sha256_of_values
 from shoal.guest.kernel.build import find_or_build_kernel, temporary_file_in_cache
@@ -86,7 +86,8 @@ class PreparedGuestFiles:
             )
 
         self._mounts = GuestMountMapper(
-            [*paths, *environment.editable_source_folders] if environment else paths
+            [*paths, *environment.editable_source_folders] if environment else paths,
+            paths_used_with_own_id(project) if project else (),
         )
         left_out = [kept.resolve()] if kept else []
         if environment:

@@ -119,6 +119,16 @@ def test_a_bind_mount_can_be_a_data_folder(sh, command, request):
 
 
 @pytest.mark.long
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("command", ["play", "sim"])
+def test_a_server_with_the_id_of_the_user_can_use_its_copy(sh, command):
+    sh("mkdir -m 700 app/own; echo mine >app/own/rows")
+    service = {**SERVER, "user": f"{os.geteuid()}:{os.getegid()}", "volumes": ["./own:/d"]}
+    sh.write({"db": service}, [("db", "grep mine /d/rows; rm /d/rows")])
+    sh(f"cd app; shoal {command} s.yaml; grep mine own/rows")
+
+
+@pytest.mark.long
 def test_a_script_gets_a_copy_and_a_warning(sh):
     sh.write({"db": {**SERVER, "volumes": ["./data:/d"]}})
     script = "import shoal\nwith shoal.live() as s: s.compose('compose.yaml')['db'].execute('rm', '/d/rows')"

@@ -13,10 +13,10 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import IO
 
-from shoal.cluster.testbed.compose.private_copies import describe_foreign_owner
 from shoal.guest.archives.mounts import ClosedPath, GuestMountMapper, MountedFilesSummary
 from shoal.linux import crun
 from shoal.node.edge.keeper import user_ids
+from shoal.node.edge.oci.obstacles import describe_closed_path
 from shoal.node.errors import NodeError
 from shoal.scenario.worlds.testbed import Unsupported
 
@@ -43,7 +43,7 @@ def pack_mounted_files(
             result = _run_child(pickle.dumps((mounts, left_out, keeps_modes)), file)
         except OSError as error:
             raise Unsupported(f"{closed}, and no user namespace can read it: {error}") from None
-    if isinstance(result, ClosedPath) and (owner := describe_foreign_owner(result.path)):
+    if isinstance(result, ClosedPath) and (owner := describe_closed_path(result.path)):
         raise Unsupported(f"{result}. {owner}")
     if isinstance(result, Exception):
         raise result

@@ -36,7 +36,7 @@ class CpioWriter:
         *,
         is_exact: bool = False,
         mode_of: Callable[[int], int] = lambda mode: mode,
-        owner_of: Callable[[os.stat_result], tuple[int, int]] = lambda _: (0, 0),
+        owner_of: Callable[[Path, os.stat_result], tuple[int, int]] = lambda *_: (0, 0),
     ) -> None:
         self._write, self._is_exact, self._mode_of, self._owner_of = write, is_exact, mode_of, owner_of
         self._folders = {PurePosixPath("/")}
@@ -84,7 +84,7 @@ class CpioWriter:
         user, group, time = (
             (status.st_uid, status.st_gid, int(status.st_mtime))
             if self._is_exact
-            else (*self._owner_of(status), TIME)
+            else (*self._owner_of(path, status), TIME)
         )
         mode = self._mode_of(status.st_mode)
         self._write_header(name, (inode, mode, user, group, links, time, size), status.st_rdev)

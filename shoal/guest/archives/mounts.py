@@ -24,7 +24,8 @@ from shoal.node.edge.keeper import user_ids
 from shoal.node.edge.keeper.source_paths import kind_of
 from shoal.node.edge.oci.bind_sources import BindMountChecker
 from shoal.node.model.mount import MountPoint
-from shoal.scenario.compose.binds import is_path_of_machine
+from shoal.scenario.compose.binds import binds_of, is_path_of_machine
+from shoal.scenario.compose.placed import ComposeProjectOnHosts
 from shoal.scenario.results.guest_run import WORLD
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.programs import all_programs
@@ -59,6 +60,16 @@ def mounted_paths(scenario: Scenario, model: Mapping[str, Any]) -> list[Path]:
         [MountPoint(type="bind", source=str(path), destination="/") for path in paths if os.path.exists(path)]
     )
     return paths
+
+
+def paths_used_with_own_id(project: ComposeProjectOnHosts) -> list[Path]:
+    """Return the paths that services mount whose `user` is the uid of the user who runs Shoal."""
+    services, own = project.model["services"], str(os.geteuid())
+    return [
+        bind.source
+        for bind in binds_of(project)
+        if services[bind.service].get("user", "").partition(":")[0] == own
+    ]
 
 
 def _mount_source_fields(model: Mapping[str, Any]) -> Iterator[tuple[dict[str, str], str]]:
@@ -104,10 +115,11 @@ def _normalize_mode(mode: int) -> int:
     return mode & ~stat.S_IWGRP if stat.S_IMODE(mode) in (0o664, 0o775) else mode
 
 
-def _id_in_guest(real: int, ids: user_ids.Map) -> int:
-    """Return the id that containers in the guest see as containers here see ``real``; else that of root."""
+def _id_in_guest(real: int, ids: user_ids.Map, default: int) -> int:
+    """Translate a subordinate id to the guest's. Containers there see any other id as ``default``."""
     inside = next((first + real - start for first, start, count in ids if 0 <= real - start < count), 0)
-    return user_ids.FIRST_ID + inside - 1 if inside else 0
+    inside = inside or default
+    return user_ids.FIRST_ID + inside - 1 if 0 < inside < user_ids.IDS else 0
 
 
 @dataclass(slots=True)
@@ -130,7 +142,9 @@ class GuestMountMapper:
     keeps the same relative position in the guest.
     """
 
-    def __init__(self, paths: Iterable[Path]) -> None:
+    def __init__(self, paths: Iterable[Path], of_user: Collection[Path] = ()) -> None:
+        """Map ``paths``. The files in ``of_user`` belong to the user's own ids in the guest, not to root."""
+        self._of_user, self._user = of_user, (os.geteuid(), os.getegid())
         self._real = {path: Path(os.path.realpath(path)) for path in paths}
         distinct = dict.fromkeys(self._real.values())
         self._outermost = [path for path in distinct if distinct.keys().isdisjoint(path.parents)]
@@ -195,8 +209,11 @@ class GuestMountMapper:
         writer.close()
         return contents
 
-    def _owner_in_guest(self, status: os.stat_result) -> tuple[int, int]:
-        return _id_in_guest(status.st_uid, self._ids.users), _id_in_guest(status.st_gid, self._ids.groups)
+    def _owner_in_guest(self, path: Path, status: os.stat_result) -> tuple[int, int]:
+        user, group = self._user if any(map(path.is_relative_to, self._of_user)) else (0, 0)
+        return _id_in_guest(status.st_uid, self._ids.users, user), _id_in_guest(
+            status.st_gid, self._ids.groups, group
+        )
 
     def _guest_path(self, real: Path) -> str:
         top = next(top for top in self._outermost if real.is_relative_to(top))

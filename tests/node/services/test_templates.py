@@ -220,7 +220,7 @@ def test_a_label_as_a_field_works_with_a_warning_if_the_service_has_it() -> None
     async def scenario(world: World) -> None:
         template = container(Env=["ZONE={{.Service.Labels.zone}}"])
         body = service_body("db", Labels={"zone": "east"}, TaskTemplate=template)
-        [warning] = (await ask(world, "POST", "/services/create", body))["Warnings"]
+        warning, _stand_in = (await ask(world, "POST", "/services/create", body))["Warnings"]
         assert 'index .Service.Labels "NAME"' in warning
         await settle(world, 3.0)
         [task] = await ask(world, "GET", "/containers/json")

@@ -188,7 +188,8 @@ def test_every_value_of_a_result_is_escaped() -> None:
 
 def test_junit_has_a_case_for_each_step_and_what_failed(scenario: Scenario, result: Result) -> None:
     (suite,) = ElementTree.fromstring(junit([result]))
-    cases = {case.attrib["name"]: case for case in suite}
+    cases = {case.attrib["name"]: case for case in suite.iter("testcase")}
+    assert "stubs stood in" in suite.findtext("system-out", "")
     assert len(cases) == len(scenario.timeline) + 3
     failed = [name for name, case in cases.items() if case.find("failure") is not None]
     assert failed == ["3. expect: client reaches web"]

@@ -18,6 +18,13 @@ SERVICES = {
     "db": {"image": "redis", "volumes": [{"type": "volume", "source": "kept", "target": "/data"}]},
     "backup": {"image": "alpine", "volumes": [{"type": "volume", "source": "kept", "target": "/from"}]},
     "web": {"image": "nginx", "volumes": [{"type": "bind", "source": "/srv", "target": "/srv"}]},
+    "cache": {
+        "image": "nginx",
+        "volumes": [
+            {"type": "tmpfs", "target": "/run"},
+            {"type": "bind", "source": "/srv/a", "target": "/a"},
+        ],
+    },
 }
 
 
@@ -56,7 +63,8 @@ def test_it_is_refused(text: str, reason: str) -> None:
     ("keys", "reason"),
     [
         ("data: {dc: /data}", 'there is no service "dc"'),
-        ("data: {web: /srv/}", "web has a bind mount at /srv"),
+        ("data: {cache: /run/}", "cache has a tmpfs mount at /run"),
+        ("data: {web: /srv}\nplace: {web: node-2}", "share /srv, which `data` makes a host's disk"),
         ("data: {db: /data}\n" + disk("container: web, full: true"), "and web has none"),
     ],
 )

@@ -111,7 +111,7 @@ def lacks_nothing(project: Project) -> str:
     troubles = [line for line in said.splitlines() if re.search(r"\b(warning|missing)\b", line)]
     known = re.compile(r"limits|fuse|(Go|Java|Rust) source needs")
     project.expect(all(map(known.search, troubles)), "the doctor is content", said)
-    shows(project, inside(project, "docker run --rm --user 999 alpine id -u"), r"\A999\n\Z")
+    shows(project, inside(project, "docker run --rm --user 999 alpine:built-in id -u"), r"\A999\n\Z")
     version = re.findall(r"etcd Version: (\d+)\.(\d+)\.(\d+)", inside(project, "etcd --version"))[0]
     project.expect(tuple(map(int, version)) >= (3, 5, 6), "etcd has no known data loss", version)
     return f"shoal doctor finds all but limits; etcd is {'.'.join(version)}"

@@ -49,7 +49,7 @@ def test_with_a_user_of_its_own_it_has_limits_users_and_volumes() -> None:
     wait_until(SOCKET.exists, why="the node does not start")
     assert sh("docker start --attach kept").endswith("/busybox")
     sh("docker run --rm -v data:/data alpine touch /data/file")
-    assert sh("docker run --rm --user 1000 alpine id -u") == "1000"
+    assert sh("docker run --rm --user 1000 alpine:built-in id -u") == "1000"
     sh(f"docker run --rm -m 32m alpine {ALLOCATE}", KILLED)
 
 

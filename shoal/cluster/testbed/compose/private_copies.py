@@ -10,14 +10,14 @@ import asyncio
 import dataclasses
 import json
 import os
-import shlex
+import stat
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.node.edge.keeper import user_ids
 from shoal.node.edge.keeper.source_paths import kind_of
+from shoal.node.edge.oci.obstacles import describe_foreign_owner, is_foreign
 from shoal.scenario.compose.binds import (
     Bind,
     PrivateCopy,
@@ -70,6 +70,8 @@ class PrivateCopies:
                 f"a private copy of {_short_path(copy.source)} is mounted in {services}, "
                 "and deleted after the run"
             )
+            if os.path.exists(copy.source) and is_foreign(copy.source):
+                yield f"that copy belongs to nobody: {describe_foreign_owner(copy.source, 'own')}"
 
     def describe_real_mounts(self) -> Iterator[str]:
         """Yield a note on each path of the user that containers can still change."""
@@ -96,7 +98,7 @@ class PrivateCopies:
             except (_CopyFailed, OSError) as error:
                 raise Unsupported(
                     f"{', '.join(users)} cannot get a private copy of {_short_path(copy.source)}: "
-                    f"{describe_foreign_owner(copy.source) or error}"
+                    f"{_describe_unreadable_path(copy.source) or error}"
                 ) from None
 
     def _copying_container(self, node: str, copy: PrivateCopy, volume: str) -> dict[str, Any]:
@@ -132,20 +134,12 @@ class PrivateCopies:
         return answer.text
 
 
-def describe_foreign_owner(top: Path) -> str:
+def _describe_unreadable_path(top: Path) -> str:
     """Name a path in a folder that no container can read, its owner and the remedy; "" if none is seen."""
-    ids = user_ids.find().users
     below = (Path(parent, name) for parent, folders, files in os.walk(top) for name in (*folders, *files))
     for path in filter(os.path.lexists, (top, *below)):
-        status = path.lstat()
-        if not (
-            status.st_mode & os.R_OK or any(0 <= status.st_uid - first < count for _, first, count in ids)
-        ):
-            return (
-                f"{path} belongs to user {status.st_uid}, as after a run on Docker, and containers cannot "
-                f"read it. Mount a named volume instead, or run: sudo chown -R {os.geteuid()}:{os.getegid()} "
-                f"{shlex.quote(str(top))}"
-            )
+        if not path.lstat().st_mode & stat.S_IROTH and is_foreign(path):
+            return describe_foreign_owner(path, "read", top)
     return ""
 
 
