@@ -14,6 +14,7 @@ from shoal.cluster.engine_client import EngineClient
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from shoal.cluster.record import Cluster, require_running_cluster
+from tests.support.imitations import without_imitation_warning
 from tests.support.waiting import TIMEOUT_S
 
 
@@ -69,7 +70,7 @@ def docker_at(docker_cli: Path, tmp_path_factory: pytest.TempPathFactory) -> Doc
         command = ["timeout", "-k", "2", str(TIMEOUT_S), str(docker_cli), *arguments]
         environment = {"DOCKER_HOST": f"unix://{socket}", "PATH": os.environ["PATH"], "HOME": str(home)}
         done = subprocess.run(command, input=stdin, capture_output=True, env=environment, check=False)
-        return Done(done.returncode, done.stdout.decode(), done.stderr.decode())
+        return Done(done.returncode, done.stdout.decode(), without_imitation_warning(done.stderr.decode()))
 
     return run
 

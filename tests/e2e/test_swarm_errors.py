@@ -18,6 +18,7 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from tests.e2e.conftest import Docker
 from tests.e2e.overheard import Overheard, overheard
+from tests.support.imitations import without_imitation_warning
 from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.long
@@ -85,7 +86,7 @@ def test_a_mistake_is_answered_as_docker_answers_it(
         text=True,
     )
     expected = row.get("here", {}).get("says", row["says"])
-    assert _general(done.stderr) == expected.strip()
+    assert _general(without_imitation_warning(done.stderr)) == expected.strip()
     assert done.returncode == row.get("here", {}).get("exit", row.get("exit", 1))
     if "status" in row:
         assert place.last == row.get("here", {}).get("status", row["status"])

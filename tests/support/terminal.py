@@ -9,6 +9,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from tests.support.imitations import without_imitation_warning
+
 Type = Callable[[str], str]
 
 
@@ -28,7 +30,7 @@ def terminal(folder: Path) -> Iterator[Type]:
                 text=True,
             )
             assert done.returncode == 0, done.stdout
-            return done.stdout
+            return without_imitation_warning(done.stdout)
 
         try:
             yield type_in

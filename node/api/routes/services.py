@@ -61,13 +61,13 @@ class ServiceRoutes:
     async def create(self, request: Request) -> Answer:
         """Create a service."""
         spec = parse_service_spec(request.json_body())
-        warnings = self._spec_warnings(request, spec, _published_ports(spec))
+        warnings = self._spec_warnings(request, spec, ServiceSpec())
         return json_response(
             {"ID": await self._services.create(spec, self._limit), "Warnings": warnings}, 201
         )
 
     def _spec_warnings(
-        self, request: Request, spec: ServiceSpec, ports: set[tuple[int, str]]
+        self, request: Request, spec: ServiceSpec, before: ServiceSpec
     ) -> Sequence[str] | None:
         """Return the warnings to show when a service is created or updated, or None if there are none.
 
@@ -75,16 +75,19 @@ class ServiceRoutes:
         the spec has a problem. Sending registry credentials also causes a warning, because Shoal does not
         store them.
         """
+        ports = _published_ports(spec) - _published_ports(before)
         wanted = [HostPort("", protocol, ANY_IPV4, number) for number, protocol in sorted(ports)]
         private = [NO_CREDENTIALS] if parse_registry_auth_header(request) != ANONYMOUS else []
         closed = [str(error) for port in wanted if (error := self._outside.unavailable_error(port))]
-        return [*closed, *private, *template_warnings(spec), *self._stand_in_warnings(spec)] or None
+        return [*closed, *private, *template_warnings(spec), *self._stand_in_warnings(spec, before)] or None
 
-    def _stand_in_warnings(self, spec: ServiceSpec) -> list[str]:
+    def _stand_in_warnings(self, spec: ServiceSpec, before: ServiceSpec) -> list[str]:
         """Warn if tasks may run an imitation. For `latest`, other hosts do even if this one has pulled it."""
         container = spec.task_template.container_spec
         if container is None or not is_valid_image_reference(container.image):
             return []  # the validation refuses it
+        if (old := before.task_template.container_spec) and old.image == container.image:
+            return []
         name, found = (
             parse_image_reference(container.image),
             self._transfers.find_local_image(container.image),
@@ -103,9 +106,7 @@ class ServiceRoutes:
         if request.query_value("rollback") == "previous":
             await self._services.roll_back(term, version, self._limit)
             return json_response({"Warnings": None})
-        warnings = self._spec_warnings(
-            request, spec, _published_ports(spec) - _published_ports(self._services.find(term).spec)
-        )
+        warnings = self._spec_warnings(request, spec, self._services.find(term).spec)
         await self._services.update(term, version, spec, self._limit)
         return json_response({"Warnings": warnings})
 

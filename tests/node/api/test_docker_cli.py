@@ -18,6 +18,7 @@ from pathlib import Path
 import pytest
 
 from tests.node.api.serving import HOSTS, docker_host
+from tests.support.imitations import without_imitation_warning
 from tests.support.waiting import TIMEOUT_S
 
 
@@ -50,7 +51,7 @@ def docker(host: str, docker_cli: str, tmp_path: Path) -> Docker:
             async with asyncio.timeout(TIMEOUT_S):
                 out, err = await started.communicate(typed)
             assert started.returncode is not None
-            return Done(started.returncode, out.decode(), err.decode())
+            return Done(started.returncode, out.decode(), without_imitation_warning(err.decode()))
 
     return run
 
@@ -145,7 +146,17 @@ async def test_keys_detach_from_a_terminal(
     docker: Docker, host: str, docker_cli: str, tmp_path: Path
 ) -> None:
     mine, its = pty.openpty()
-    command = (docker_cli, "run", "-it", "--name", "cli-tty", "alpine", "sh", "-c", "echo ready; cat")
+    command = (
+        docker_cli,
+        "run",
+        "-it",
+        "--name",
+        "cli-tty",
+        "alpine:built-in",
+        "sh",
+        "-c",
+        "echo ready; cat",
+    )
     environment = {"DOCKER_HOST": host, "PATH": os.environ["PATH"], "HOME": str(tmp_path)}
     started = await asyncio.create_subprocess_exec(
         *command, stdin=its, stdout=its, stderr=its, env=environment, start_new_session=True

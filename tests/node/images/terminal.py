@@ -8,6 +8,8 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
+from tests.support.imitations import without_imitation_warning
+
 BEFORE = """
 on() { docker -H "unix://$(shoal_socket "$1")" "${@:2}"; }
 shoal_socket() { echo "$SHOAL_HOME/default/$1/docker.sock"; }
@@ -39,15 +41,15 @@ class Terminal:
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
         )  # fmt: skip
 
-    def __call__(self, script: str, folder: Path | None = None) -> str:
-        """Return all that the commands print. They must succeed."""
+    def __call__(self, script: str, folder: Path | None = None, *, is_whole: bool = False) -> str:
+        """Return what the commands print, with warnings of imitations if ``is_whole``. They must succeed."""
         with self.start(script, folder) as process:
             try:
                 said = process.communicate()[0]
             finally:
                 process.kill()
         assert process.returncode == 0, said
-        return said.strip()
+        return (said if is_whole else without_imitation_warning(said)).strip()
 
     def left_overs(self) -> list[str]:
         """The temporary files in the store."""

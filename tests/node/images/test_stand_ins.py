@@ -17,12 +17,12 @@ TRY = "shoal try --budget 1s --in app {} -- true"
 @pytest.mark.parametrize("name", ["nginx", "alpine:3.22"])
 def test_each_container_gets_the_warning_on_stderr(sh, name):
     for _ in range(2):
-        assert f'"docker pull {name}"' in sh(f"docker rm $(docker create {name})")
+        assert f'"docker pull {name}"' in sh(f"docker rm $(docker create {name})", is_whole=True)
 
 
 @pytest.mark.parametrize("name", ["python", "host", "nginx:built-in", "base"])
 def test_other_names_get_none(sh, name):
-    assert "original" not in sh(f"docker rm $(docker create {name})")
+    assert "original" not in sh(f"docker rm $(docker create {name})", is_whole=True)
 
 
 def test_services_and_builds_get_it(sh):
@@ -30,13 +30,13 @@ def test_services_and_builds_get_it(sh):
         "docker service create -d --name idle --replicas 0 nginx; docker service rm idle",
         "echo 'FROM nginx' | docker build -",
     ):
-        assert '"docker pull nginx"' in sh(command)
+        assert '"docker pull nginx"' in sh(command, is_whole=True)
 
 
 @pytest.fixture
 def project(tmp_path):
     service = {"image": "busybox", "command": ["sleep", "999"]}
-    (tmp_path / "compose.yaml").write_text(json.dumps({"services": {"app": service}}))
+    (tmp_path / "compose.yaml").write_text(json.dumps({"services": {"app": service, "other": service}}))
     (tmp_path / "s.yaml").write_text("{title: t, compose: compose.yaml, nodes: 1, lasts: 1s}")
     return tmp_path
 

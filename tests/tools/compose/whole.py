@@ -131,7 +131,7 @@ def serves_the_users_docker(project: Project) -> str:
     said = project.shell(commands_of("docs/reference/cluster/run-in-docker.md", "docker context create"))
     shows(project, said, "(?m)^node-2$", "Server address")
     said = project.shell(
-        "seq 200000 | docker --context shoal-2 run --rm -i alpine sh -c 'sleep 0.2; tac | head -1'"
+        "seq 200000 | docker --context shoal-2 run --rm -i alpine:built-in sh -c 'sleep 0.2; tac | head -1'"
     )
     shows(project, said, r"\A200000\n\Z")
     return "with the certificate, docker on the user's machine runs nginx, and curl reaches it"

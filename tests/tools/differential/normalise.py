@@ -13,6 +13,8 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
+from tests.support.imitations import without_imitation_warning
+
 SHORT_ID_LENGTH = 12
 """Characters of an identity as the docker command shows it."""
 
@@ -27,8 +29,6 @@ _NO_MACS = ("00:00:00:00:00:00", "ff:ff:ff:ff:ff:ff")
 _COLUMN_GAP = re.compile(r"(?<=\S) {2,}(?=\S)")
 _MACHINE_PATH = re.compile(r"/sys/devices/system/cpu/cpu\d+/thermal_throttle")
 _LAYER = re.compile(r"overlay2/[0-9a-f]{64}")
-_STAND_IN = re.compile(r"^(?:WARNING:|On each host) .* is Shoal's own small image, .*\n?", re.MULTILINE)
-"""A difference on purpose: Shoal says that its image is an imitation."""
 _NEVER = "0001-01-01T00:00:00Z"
 
 _REPLACED: tuple[tuple[re.Pattern[str], str], ...] = (
@@ -65,7 +65,7 @@ def normalise(text: str, names: Mapping[str, str], given: str) -> str:
     ``names`` says by full identity what has it ("container web"); ``given`` is the text of the script, whose
     own hardware addresses stay.
     """
-    text = "\n".join(_pretty(_STAND_IN.sub("", text)))
+    text = "\n".join(_pretty(without_imitation_warning(text)))
     text = _identities(text, names)
     text = _macs(text, given)
     for pattern, word in _REPLACED:

@@ -80,9 +80,9 @@ class ImageSupplier:
                     "after a change, run docker compose build"
                 )
         for use in self._used:
-            if image := stand_in_for(use):
+            if imitation := stand_in_for(use):
                 try:
-                    self._pull_original_or_note(use, image)
+                    self._pull_original_or_note(use, imitation)
                 except EngineApiError as error:
                     raise Unsupported(f"the image {use.name} cannot be inspected: {error}") from None
 
