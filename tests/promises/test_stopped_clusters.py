@@ -32,7 +32,7 @@ IDENTITIES = "docker node ls -q; docker network ls -q; docker service ls -q; doc
 )
 def test_a_cluster_of_an_earlier_release_resumes(place, release, option, ending):
     (source := place.path / "source").mkdir()
-    unpack = f"git archive {RELEASES[release]} shoal node kvstore | tar -x -C {source}"
+    unpack = f"git archive {RELEASES[release]} shoal node kvstore labs deploy | tar -x -C {source}"
     subprocess.run(["bash", "-o", "pipefail", "-c", unpack], cwd=Path(__file__).parents[2], check=True)
     name = f"old-{RELEASES[release]}-{ending}"  # the name chooses the addresses
     place.environment |= {"SHOAL_CLUSTER": name, "SHOAL_NODE_LAYER_STORE": str(place.path / "layers")}
