@@ -21,7 +21,7 @@ from shoal.cluster.testbed.compose.private_copies import PrivateCopies
 from shoal.cluster.testbed.compose.readiness import ProjectStartFailed, wait_for_container
 from shoal.cluster.testbed.compose.refusals import describe_unsupported_keys
 from shoal.cluster.testbed.compose.removal import remove_project
-from shoal.cluster.testbed.compose.volumes import volumes_by_host
+from shoal.cluster.testbed.compose.volumes import reject_existing_volumes, volumes_by_host
 from shoal.cluster.testbed.compose.warnings import (
     latest_stand_in_warning,
     parse_compose_warnings,
@@ -262,7 +262,7 @@ class ComposeProjectRunner:
         self.project, self._file = copies.project, copies.project.compose_file_for_hosts()
         self._volumes = await volumes_by_host(self.project, testbed, lambda _: None)  # it has warned above
         for node, volumes in self._volumes.items():
-            await self._reject_existing_volumes(node)
+            await reject_existing_volumes(testbed, node, volumes)
             self._used.append(node)
             await copies.fill_volumes(node, volumes)
         if testbed.mounts_real_files:
@@ -325,21 +325,6 @@ class ComposeProjectRunner:
                     self._warn(
                         f"the subnet {subnet} overlaps {GATEWAY_BRIDGE} of this cluster, so packets can take "
                         "the wrong way. Without --name, Shoal starts a cluster with other addresses"
-                    )
-
-    async def _reject_existing_volumes(self, node: str) -> None:
-        """Raise ProjectStartFailed if one of the project's own volumes already exists on the node.
-
-        Its old data would affect the run, and the cleanup afterwards would delete it.
-        """
-        for volume in self._volumes[node].values():
-            if not volume.get("external"):
-                name = volume["name"]
-                if ok(await self._testbed.request(node, "GET", f"/volumes/{name}")):
-                    raise ProjectStartFailed(
-                        f"{node} already has the volume {name}, which this run would use and delete: "
-                        "use another cluster, or remove it with docker volume rm",
-                        FailureFacts("existing volume"),
                     )
 
     async def _run_compose(

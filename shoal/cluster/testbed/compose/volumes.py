@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from urllib.parse import quote
 
+from shoal.cluster.testbed.compose.readiness import ProjectStartFailed
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.compose.volumes import Volume, shared_volume_definitions, volume_with_prefixed_name
 from shoal.scenario.docker.client import ok
+from shoal.scenario.worlds.failure_facts import FailureFacts
 
 
 async def volumes_by_host(
@@ -41,6 +43,22 @@ async def volumes_by_host(
         for node, section in sections.items():
             section[key] = by_host.get(node, empty)  # Compose also looks for those of other hosts' services
     return sections
+
+
+async def reject_existing_volumes(testbed: LiveTestbed, node: str, volumes: Mapping[str, Volume]) -> None:
+    """Raise ProjectStartFailed if one of the project's own volumes already exists on the node.
+
+    Its old data would affect the run, and the cleanup afterwards would delete it.
+    """
+    for volume in volumes.values():
+        if not volume.get("external"):
+            name = volume["name"]
+            if ok(await testbed.request(node, "GET", f"/volumes/{name}")):
+                raise ProjectStartFailed(
+                    f"{node} already has the volume {name}, which this run would use and delete: "
+                    "use another cluster, or remove it with docker volume rm",
+                    FailureFacts("existing volume"),
+                )
 
 
 async def _hosts_with_volume(testbed: LiveTestbed, volume: str, preferred: Sequence[str]) -> list[str]:
