@@ -99,6 +99,28 @@ def open_user_namespace(maps: IdMaps) -> int:
         return socket.recv_fds(ours, 1, 1)[1][0]
 
 
+def enter_user_and_network_namespaces(maps: IdMaps) -> None:
+    """Become root of new user and network namespaces, through crun if needed. Raises OSError with advice."""
+
+    def unshare_directly() -> None:
+        namespaces.enter_new_user_namespace(maps)
+        namespaces.unshare(syscalls.CLONE_NEWNET)
+
+    if refusal := namespaces.try_in_forked_child(unshare_directly):
+        try:
+            made = open_user_namespace(maps)
+        except OSError as error:
+            raise OSError(
+                namespaces.why_user_namespaces_are_forbidden(os.strerror(refusal), str(error.strerror))
+            ) from None
+        namespaces.join_user_namespace(made)
+        os.close(made)
+        namespaces.unshare(syscalls.CLONE_NEWNET)
+    else:
+        unshare_directly()
+    namespaces.become_root()
+
+
 def error_message(printed: bytes) -> str:
     """Return the last line of the output of a failed crun command, for use as an error message."""
     return printed.decode(errors="replace").strip().rpartition("\n")[2] or "it ended without a message"

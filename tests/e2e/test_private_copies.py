@@ -8,6 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from shoal.guest.archives.closed_folders import pack_mounted_files
+from shoal.guest.archives.mounts import GuestMountMapper
+from shoal.node.edge.keeper.user_ids import FIRST_ID
 from tests.node.images.terminal import Terminal
 
 pytestmark = pytest.mark.usefixtures("crun", "docker_cli", "further_ids")
@@ -161,3 +164,11 @@ def test_a_folder_of_a_real_docker_is_refused_with_its_owner(sh, closed):
     assert "999" in said
     assert "sudo chown -R" in said
     assert said.endswith("exit 2")
+
+
+def test_a_closed_folder_is_packed_for_the_guest_with_its_owner(sh):
+    with tempfile.TemporaryFile() as file:
+        packed = pack_mounted_files(GuestMountMapper([sh.folder / "app/data"]), file, (), keeps_modes=False)
+        file.seek(0)
+        assert b"%08X%08X%08X" % (0o40700, FIRST_ID + 998, FIRST_ID + 997) in file.read()
+    assert sh.folder / "app/data/wal/1" in packed.files

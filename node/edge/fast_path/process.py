@@ -22,7 +22,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from shoal.linux import crun, namespaces, syscalls
+from shoal.linux import crun
 
 from ..keeper import messages, user_ids
 from .pairs import ForwardingRequest, permitted_lossless_entries
@@ -125,28 +125,6 @@ class FastPathController:
         )
 
 
-def _enter_namespaces(maps: namespaces.IdMaps) -> None:
-    """Move this process into new user and network namespaces. Raises OSError with advice."""
-
-    def unshare_directly() -> None:
-        namespaces.enter_new_user_namespace(maps)
-        namespaces.unshare(syscalls.CLONE_NEWNET)
-
-    if refusal := namespaces.try_in_forked_child(unshare_directly):
-        try:
-            made = crun.open_user_namespace(maps)
-        except OSError as error:
-            raise OSError(
-                namespaces.why_user_namespaces_are_forbidden(os.strerror(refusal), str(error.strerror))
-            ) from None
-        namespaces.join_user_namespace(made)
-        os.close(made)
-        namespaces.unshare(syscalls.CLONE_NEWNET)
-    else:
-        unshare_directly()
-    namespaces.become_root()
-
-
 class FastPathServer:
     """The socket server of the fast path process: accepts the nodes' connections and reads their messages.
 
@@ -200,7 +178,7 @@ class FastPathServer:
         if self._fast_path is None and not self._error:
             try:
                 ids = user_ids.find()
-                _enter_namespaces(ids.uid_and_gid_maps)
+                crun.enter_user_and_network_namespaces(ids.uid_and_gid_maps)
                 self._fast_path = FastPathController(ids.remedy)
             except OSError as error:
                 self._error = error.strerror or str(error)

@@ -6,6 +6,7 @@ this id can read it. Entering one cannot be undone, so a child process does the 
 
 from __future__ import annotations
 
+import json
 import pickle
 import subprocess
 import sys
@@ -21,10 +22,10 @@ from shoal.node.errors import NodeError
 from shoal.scenario.worlds.testbed import Unsupported
 
 _PROGRAM = f"""\
-import sys
+import json, sys
 sys.path.insert(0, sys.argv[1])
-from shoal.linux.namespaces import join_user_namespace
-join_user_namespace(int(sys.argv[2]))  # before an import can start a thread
+from shoal.linux.crun import enter_user_and_network_namespaces
+enter_user_and_network_namespaces(json.loads(sys.argv[2]))  # before an import can start a thread
 from {__name__} import _pack_in_child
 _pack_in_child(int(sys.argv[3]))
 """
@@ -56,10 +57,9 @@ def _run_child(request: bytes, file: IO[bytes]) -> MountedFilesSummary | Excepti
         kind: [(inside and outside, outside, count) for inside, outside, count in lines]
         for kind, lines in user_ids.find().uid_and_gid_maps.items()
     }
-    with open(crun.open_user_namespace(maps), "rb") as namespace:
-        passed = namespace.fileno(), file.fileno()
-        command = [sys.executable, "-P", "-c", _PROGRAM, str(Path(__file__).parents[3]), *map(str, passed)]
-        done = subprocess.run(command, input=request, capture_output=True, pass_fds=passed, check=False)  # noqa: S603
+    root, output = str(Path(__file__).parents[3]), file.fileno()
+    command = [sys.executable, "-P", "-c", _PROGRAM, root, json.dumps(maps), str(output)]
+    done = subprocess.run(command, input=request, capture_output=True, pass_fds=[output], check=False)  # noqa: S603
     if done.returncode:
         raise OSError(crun.error_message(done.stderr))
     result: MountedFilesSummary | Exception = pickle.loads(done.stdout)  # noqa: S301 - from our own child
