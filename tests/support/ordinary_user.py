@@ -28,22 +28,31 @@ def ordinary_user(*, has_subordinate_ids: bool, uid: int = UID) -> Iterator[Term
     for command, package in {"crun": "crun", "busybox": "busybox-static", "newuidmap": "uidmap"}.items():
         need_command(command, package)
     top = Path(tempfile.mkdtemp(prefix="shoal-"))
-    try:
+    with contextlib.ExitStack() as cleanup:
+        cleanup.callback(delete_cluster_directory, top)
         if os.geteuid() == 0:
             terminal = _made_up_user(top, uid, has_subordinate_ids=has_subordinate_ids)
         elif uid != UID:
             pytest.skip(f"this test makes up a user: {NEEDS_ROOT}")
         else:
-            alone = ("unshare", f"--map-user={NOBODY}", f"--map-group={NOBODY}")
-            terminal = Terminal(top / "work", () if has_subordinate_ids else alone)
+            alone = () if has_subordinate_ids else cleanup.enter_context(_user_without_account())
+            terminal = Terminal(top / "work", alone)
         terminal("shoal up -d --hosts 1 --no-broker")
         try:
             yield terminal
             assert "node.bug" not in terminal("cat home/default/node-1/node.log")
         finally:
             terminal("shoal down --all")
-    finally:
-        delete_cluster_directory(top)
+
+
+@contextlib.contextmanager
+def _user_without_account() -> Iterator[tuple[str, ...]]:
+    """Yield the prefix of her commands. They share a user namespace, so `shoal down` finds all processes."""
+    holding = ["unshare", f"--map-user={NOBODY}", f"--map-group={NOBODY}", "sh", "-c", "echo; exec cat"]
+    with subprocess.Popen(holding, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        assert holder.stdout is not None
+        assert holder.stdout.readline(), "unshare has failed"
+        yield "nsenter", f"--target={holder.pid}", "--user", "--preserve-credentials"
 
 
 def _made_up_user(top: Path, uid: int, *, has_subordinate_ids: bool) -> Terminal:
