@@ -133,7 +133,7 @@ class ContainerRecordStore:
             status="running",
             exit_code=0,
             error="",
-            obstacle="",
+            limitation="",
             out_of_memory=False,
             pid=pid,
             ports=ports,

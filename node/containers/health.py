@@ -22,7 +22,7 @@ from ..runtime.console import Console
 from ..runtime.runtime import Task
 from ..runtime.signals import SIGKILL
 from .instances import ContainerInstance
-from .obstacles import ObstacleReporter
+from .limitations import LimitationReporter
 
 SHORTEST_NS = 1_000_000
 LOG_MAX = 5
@@ -100,8 +100,8 @@ class HealthMonitor:
     ``emit(container, action, **attributes)`` emits an event of a container.
     """
 
-    def __init__(self, clock: Clock, rng: random.Random, emit: Emit, obstacles: ObstacleReporter) -> None:
-        self._obstacles = obstacles
+    def __init__(self, clock: Clock, rng: random.Random, emit: Emit, limitations: LimitationReporter) -> None:
+        self._limitations = limitations
         self._clock = clock
         self._rng = rng
         self._emit = emit
@@ -125,7 +125,7 @@ class HealthMonitor:
             before = instance.health
             instance.health = health_after_probe(before, probe, check, running_s=running_s)
             if instance.health.status != before.status:
-                self._obstacles.on_health_change(container, instance)
+                self._limitations.on_health_change(container, instance)
                 self._emit(container, f"health_status: {instance.health.status}")
                 for listener in instance.health_listeners:
                     listener()

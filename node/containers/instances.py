@@ -53,8 +53,8 @@ class ContainerInstance:
     """Callbacks that run when the health status changes."""
     private_files: Sequence[MemoryOnlyFile] = ()
     """The secrets and configs of the container's service, kept while its program needs them."""
-    obstacle: str = ""
-    """What this machine denies the program in its current run, with the remedy (obstacles.py)."""
+    limitation: str = ""
+    """What this machine denies the program in its current run, with the remedy (limitations.py)."""
     cpu_s: float = 0.0
     """The most CPU time that `docker stats` has shown for this run."""
     stdin_closed: bool = False

@@ -23,7 +23,13 @@ from ..model.container import ContainerExit, ContainerRecord, Health
 from ..model.times import format_rfc3339
 from ..networks.running_sandbox import RunningSandbox
 from ..runtime import catalogue
-from ..runtime.runtime import CANNOT_START_CODE, Obstructed, ProgramSpec, Task, exit_code_for_start_error
+from ..runtime.runtime import (
+    CANNOT_START_CODE,
+    MachineLimitation,
+    ProgramSpec,
+    Task,
+    exit_code_for_start_error,
+)
 from ..runtime.signals import SIGKILL
 from ..state.engine_events import EngineEventBus
 from ..tasks import TaskScope
@@ -31,8 +37,8 @@ from .container_records import ContainerRecordStore
 from .exit_records import ContainerExitRecorder
 from .health import HealthMonitor, configured_health_check
 from .instances import ContainerInstance, ContainerInstanceRegistry
+from .limitations import LimitationReporter
 from .log_drivers import parse_log_rotation
-from .obstacles import ObstacleReporter
 from .restart_policy import BACKOFF_RESET_S, restart_delay_seconds, should_restart
 from .sandbox_builder import JOINED_PREFIX, SandboxBuilder
 from .volumes import Volumes
@@ -56,8 +62,8 @@ class ContainerSupervisor:
         self._exit_records = ContainerExitRecorder(
             self._records, self.remove_container, self._clock, self._tasks
         )
-        self._obstacles = ObstacleReporter(self._telemetry)
-        self._health_monitor = HealthMonitor(self._clock, self._rng, self.emit, self._obstacles)
+        self._limitations = LimitationReporter(self._telemetry)
+        self._health_monitor = HealthMonitor(self._clock, self._rng, self.emit, self._limitations)
         self._shutting_down = False
         self.before_start: list[Callable[[str], None]] = []  # callbacks that take the container's id
 
@@ -111,10 +117,10 @@ class ContainerSupervisor:
     ) -> Task:
         """Start the container's main program in its sandbox. Raises NodeError."""
 
-        def note_obstacle(obstacle: str) -> None:
-            instance.obstacle = instance.obstacle or obstacle
+        def note_limitation(limitation: str) -> None:
+            instance.limitation = instance.limitation or limitation
 
-        instance.obstacle = ""
+        instance.limitation = ""
         program = ProgramSpec(
             container=container,
             image=catalogue.image_of_container(container),
@@ -127,7 +133,7 @@ class ContainerSupervisor:
             console=instance.console,
             pid_namespace_of=self._instances.pid_namespace_owner(container),
             on_oom_kill=lambda: self._tasks.start(self._record_oom_kill(container.id, instance), "OOM kill"),
-            on_obstacle=note_obstacle,
+            on_limitation=note_limitation,
         )
         return await self._instances.runtimes.for_container(container).start(program)
 
@@ -148,8 +154,8 @@ class ContainerSupervisor:
         if instance.running_sandbox is not None:
             running, instance.running_sandbox = instance.running_sandbox, None
             await self._sandboxes.tear_down_sandbox(running)
-        if isinstance(error, Obstructed):
-            self._obstacles.log(container, str(error))
+        if isinstance(error, MachineLimitation):
+            self._limitations.log(container, str(error))
         code = exit_code_for_start_error(error)
         if code == CANNOT_START_CODE:
             code = container.state.exit_code or code  # the last run's exit code is more useful
@@ -219,7 +225,7 @@ class ContainerSupervisor:
             instance,
             status="restarting" if again else "exited",
             exit_code=exit_code,
-            obstacle=self._obstacles.on_exit(current, instance, exit_code),
+            limitation=self._limitations.on_exit(current, instance, exit_code),
             out_of_memory=out_of_memory,
             finished=format_rfc3339(self._clock.wall()),
             restarts=current.state.restarts + again,

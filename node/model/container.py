@@ -105,8 +105,8 @@ class ContainerState(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=Tr
     status: Status = "created"
     exit_code: int = 0
     error: str = ""
-    obstacle: str = ""
-    """What this machine had denied the program, if its last run has failed (containers/obstacles.py)."""
+    limitation: str = ""
+    """What this machine had denied the program, if its last run has failed (containers/limitations.py)."""
     out_of_memory: bool = False
     """Whether the OOM killer killed one of its processes."""
     pid: int = 0

@@ -38,8 +38,8 @@ class NotExecutable(InvalidParameter):
         """It is a directory, or a file without the permission."""
 
 
-class Obstructed(Failed):
-    """The program cannot start because of an obstacle: this machine denies what Docker would allow."""
+class MachineLimitation(Failed):
+    """The program cannot start because of a limitation: this machine denies what Docker would allow."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -146,8 +146,8 @@ class ProgramSpec:
     console: Console
     on_oom_kill: Callable[[], object] = lambda: None
     """Called when the OOM killer has killed a process, and the main program runs on."""
-    on_obstacle: Callable[[str], None] = lambda obstacle: None
-    """Called with the description of an obstacle of this machine, at which the program may fail."""
+    on_limitation: Callable[[str], None] = lambda limitation: None
+    """Called with the description of a limitation of this machine, at which the program may fail."""
     pid_namespace_of: Task | None
     """The task of another container whose PID namespace it joins; None for a namespace of its own."""
 

@@ -268,8 +268,8 @@ class TaskController:
         if ended.exit_code == 0:
             self._report_status("complete", "finished")
         else:
-            if (container := self._find_container()) and container.state.obstacle:
-                cause += f": {container.state.obstacle}"
+            if (container := self._find_container()) and container.state.limitation:
+                cause += f": {container.state.limitation}"
             self._report_status("failed", error=f"task: non-zero exit ({ended.exit_code}){cause}")
 
     def _report_status(

@@ -187,7 +187,7 @@ def _state_json(shown: ContainerDetails) -> dict[str, Any]:
         "Dead": state.status == "dead",
         "Pid": state.pid,
         "ExitCode": state.exit_code,
-        "Error": state.error or state.obstacle,
+        "Error": state.error or state.limitation,
         "StartedAt": state.started,
         "FinishedAt": state.finished,
         **({"Health": _health_json(shown.health)} if shown.health else {}),

@@ -20,7 +20,7 @@ from ..keeper.files import NO_LINKS, PLACE, SHARED
 from ..keeper.mounts import MountRequestHandlers
 from ..keeper.source_paths import SOCKETS, SourceFacts, inspect_source
 from ..keeper_client.connection import KeeperClient, KeeperError, KeeperTimedOut
-from .obstacles import describe_closed_path
+from .limitations import describe_closed_path
 
 
 def redirect_dev_shm(mounts: Iterable[MountPoint]) -> Iterator[MountPoint]:

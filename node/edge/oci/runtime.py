@@ -27,7 +27,7 @@ from ...model.ids import short
 from ...model.mount import MountPoint
 from ...runtime import users
 from ...runtime.catalogue import Image
-from ...runtime.runtime import Limit, MemoryOnlyFile, Obstructed, ProgramSpec
+from ...runtime.runtime import Limit, MachineLimitation, MemoryOnlyFile, ProgramSpec
 from ...stack.sandbox import Sandbox
 from ...tasks import start_task
 from ..builtin_images.programs import find_init_program
@@ -43,7 +43,7 @@ from ..keeper_client.traffic import start_keeper
 from ..netns.host_admins import HostNetworkAdmins
 from ..netns.host_network import HostNetworkModeSandbox
 from ..netns.sandbox import NetworkNamespaceSandbox
-from . import bundle, clocks, obstacles
+from . import bundle, clocks, limitations
 from .bind_sources import BindMountChecker, redirect_dev_shm
 from .disks import DataFolderFuseMounter
 from .files import RealContainerFiles, VolumeDirectoryManager
@@ -148,12 +148,12 @@ class CrunRuntime:
             await OwnIdChooser(container, keeper, sources).warning(),
         ]
         if keeper.remedy and not names_own_uid(container.spec):
-            warnings.append(obstacles.describe_missing_ids(keeper.remedy))
+            warnings.append(limitations.describe_missing_ids(keeper.remedy))
         return [*filter(None, warnings)]
 
     async def _foreign_folders(self, container: ContainerRecord) -> list[str]:
         mounts = self._bind_sources.mounts_of_machine(container.mounts)
-        return await asyncio.to_thread(obstacles.describe_foreign_folders, mounts) if mounts else []
+        return await asyncio.to_thread(limitations.describe_foreign_folders, mounts) if mounts else []
 
     async def unavailable_error(self, image: Image, mounts: Sequence[MountPoint]) -> NodeError | None:
         try:
@@ -233,7 +233,7 @@ class CrunRuntime:
         if self._admins is not None and isinstance(sandbox, HostNetworkModeSandbox):
             task.prepare_host_network = partial(self._admins.prepare, sandbox, program, task.ended)
         keeper.oom_listeners[name] = program.on_oom_kill
-        keeper.missing_id_listeners[name] = partial(obstacles.on_missing_id, program, keeper.remedy)
+        keeper.missing_id_listeners[name] = partial(limitations.on_missing_id, program, keeper.remedy)
         await task.start_program(
             ProgramRequestHandlers.run,
             program.console,
@@ -265,14 +265,14 @@ class CrunRuntime:
         container, host = program.container, program.container.spec.host_config
         # Again, because symlinks may have changed.
         if closed := await self._bind_sources.check_source_paths(container.mounts, keeper):
-            raise Obstructed(closed[0])
+            raise MachineLimitation(closed[0])
         if foreign := await self._foreign_folders(container):
-            program.on_obstacle(foreign[0])
+            program.on_limitation(foreign[0])
         tree, user = await self._mount_root(keeper, program, directory)
         if await OwnIdChooser(container, keeper, self._bind_sources).convert_if_needed(directory, user.uid):
             tree, user = await self._mount_root(keeper, program, directory)
         own_id = of_container(directory)
-        user = obstacles.require_existing_user(user, own_id, keeper.remedy)
+        user = limitations.require_existing_user(user, own_id, keeper.remedy)
         if self.host_files is not None:
             await self.host_files.create_for_container(container, directory, keeper)
         await self._watched.mount_known_data_volumes(keeper, container)

@@ -33,8 +33,8 @@ from ..keeper.requests import FileRequestHandlers, ProgramRequestHandlers
 from ..keeper_client.connection import ANSWER_S, ExitStatus, KeeperClient, KeeperError
 from .bundle import build_oci_user_section, capability_sets, merge_environment
 from .confinement import allowed_capabilities
+from .limitations import require_existing_user
 from .machine import MachineProperties
-from .obstacles import require_existing_user
 from .streams import copy_output, drain_pipe, write_input
 
 OUTPUT_S = 2.0

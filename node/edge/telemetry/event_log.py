@@ -30,7 +30,7 @@ LEVEL_OF = {
     "node.timed_out": "warning",
     "image.replaced": "warning",
     "host.change_ineffective": "warning",
-    "container.obstructed": "warning",
+    "container.hit_limitation": "warning",
     "node.moved": "warning",
     "keeper.crashed": "warning",
     "fabric.away": "warning",

@@ -86,8 +86,8 @@ class NodeCrashLogScanner:
             self.troubles[f"{node} has waited too long for {fields['waited_for']}: {timeouts.REMEDY}"] = None
         elif fields["event"] == "host.change_ineffective":  # a snapshot misses it if the host dies first
             self.troubles[f"on {node}, {fields['change']}"] = None
-        elif fields["event"] == "container.obstructed":
-            self.troubles[f"this machine has hindered {fields['name']}: {fields['obstacle']}"] = None
+        elif fields["event"] == "container.hit_limitation":
+            self.troubles[f"this machine has hindered {fields['name']}: {fields['limitation']}"] = None
         elif fields["event"] == "image.missing" and len(self.missing_images) < MISSING_IMAGES_MAX:
             self.missing_images[fields["image"]] = None
         elif fields["event"] == REPLACED:

@@ -17,7 +17,7 @@ from typing import IO
 from shoal.guest.archives.mounts import ClosedPath, GuestMountMapper, MountedFilesSummary
 from shoal.linux import crun
 from shoal.node.edge.keeper import user_ids
-from shoal.node.edge.oci.obstacles import describe_closed_path
+from shoal.node.edge.oci.limitations import describe_closed_path
 from shoal.node.errors import NodeError
 from shoal.scenario.worlds.testbed import Unsupported
 

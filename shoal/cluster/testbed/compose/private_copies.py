@@ -17,7 +17,7 @@ from typing import Any
 
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.edge.keeper.source_paths import kind_of
-from shoal.node.edge.oci.obstacles import describe_foreign_owner, is_foreign
+from shoal.node.edge.oci.limitations import describe_foreign_owner, is_foreign
 from shoal.scenario.compose.binds import (
     Bind,
     PrivateCopy,

@@ -14,7 +14,7 @@ set -euo pipefail
 shopt -s inherit_errexit
 kit=$(dirname "$(realpath "$0")") project=$HOME/notes
 REGISTRY=127.0.0.1:5000 WEB=http://localhost:8000
-PATIENCE_S=$((120 * ${SHOAL_TIMEOUT_FACTOR:-1}))
+TIMEOUT_S=$((120 * ${SHOAL_TIMEOUT_FACTOR:-1}))
 export SHOAL_NODE_REGISTRY_MIRROR=http://$REGISTRY SHOAL_NODE_INTERNET=false SHOAL_LOCAL_IMAGES=false
 
 fail() { echo "The story has failed: $*" >&2; exit 1; }
@@ -22,7 +22,7 @@ fetch() { curl --silent --show-error --fail --noproxy '*' --max-time 60 "$@"; }
 
 # Prints the first successful answer from a URL.
 wait_for() {
-    local deadline=$((SECONDS + PATIENCE_S))
+    local deadline=$((SECONDS + TIMEOUT_S))
     until fetch "$1" 2>/dev/null; do
         ((SECONDS < deadline)) || fail "$1 does not answer"
         sleep 0.5
@@ -83,7 +83,7 @@ leaves_data_alone() {
 
 try_and_play() {
     local code=0
-    shoal try --service db --outage 3s --budget $((PATIENCE_S / 2))s -- \
+    shoal try --service db --outage 3s --budget $((TIMEOUT_S / 2))s -- \
         curl -fsS --noproxy '*' -m 20 -X POST $WEB/experiment 2>&1 | tee ~/try.log || code=$?
     # The budget may end before the last experiment, which leaves the run undecided.
     ((code == 0 || code == 3)) || fail "shoal try has ended with exit code $code"

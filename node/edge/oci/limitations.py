@@ -1,4 +1,4 @@
-"""Describes obstacles: what this machine denies a container, although Docker would allow it."""
+"""Describes limitations: what this machine denies a container, although Docker would allow it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from ...model.mount import MountPoint
-from ...runtime.runtime import Obstructed, ProgramSpec
+from ...runtime.runtime import MachineLimitation, ProgramSpec
 from ...runtime.users import User
 from ..keeper import user_ids
 from ..keeper.own_id import OwnId
@@ -30,21 +30,21 @@ def describe_missing_ids(remedy: str) -> str:
 
 
 def require_existing_user(user: User, own: OwnId | None, remedy: str) -> User:
-    """Return the user to run a program as. Raises Obstructed if that needs the ids that ``remedy`` gives."""
+    """Return the user to run a program as. Raises MachineLimitation if that needs the ids that ``remedy`` gives."""
     if own is not None and not own.has_others and user.uid == own.uid:
         return replace(user, gid=own.gid)  # the only group that exists
     if remedy and (own or user.uid or user.gid):
-        raise Obstructed(f"cannot run as user {user.uid}:{user.gid}. {describe_missing_ids(remedy)}")
+        raise MachineLimitation(f"cannot run as user {user.uid}:{user.gid}. {describe_missing_ids(remedy)}")
     return user
 
 
 def on_missing_id(program: ProgramSpec, remedy: str, is_seen: bool) -> None:
-    """Note the obstacle of a program that has asked for a missing id, or that the keeper cannot watch."""
+    """Note the limitation of a program that has asked for a missing id, or that the keeper cannot watch."""
     container = program.container
-    has_worked = container.state.has_run and not container.state.obstacle
+    has_worked = container.state.has_run and not container.state.limitation
     is_built_in = bool(program.image.root_filesystem_sources.base)  # those need no other user
     if is_seen or not (has_worked or is_built_in):
-        program.on_obstacle(describe_missing_ids(remedy))
+        program.on_limitation(describe_missing_ids(remedy))
 
 
 def describe_foreign_folders(mounts: Iterable[MountPoint]) -> list[str]:
