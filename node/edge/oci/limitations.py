@@ -30,7 +30,7 @@ def describe_missing_ids(remedy: str) -> str:
 
 
 def require_existing_user(user: User, own: OwnId | None, remedy: str) -> User:
-    """Return the user to run a program as. Raises MachineLimitation if that needs the ids that ``remedy`` gives."""
+    """Return the user to run a program as. Raises MachineLimitation if its ids do not exist."""
     if own is not None and not own.has_others and user.uid == own.uid:
         return replace(user, gid=own.gid)  # the only group that exists
     if remedy and (own or user.uid or user.gid):
