@@ -88,6 +88,21 @@ def test_all_services_share_the_copy_of_a_closed_folder_and_other_mounts_stay_re
 
 
 @pytest.mark.long
+def test_replicas_on_two_hosts_share_one_copy(sh):
+    steps = [("db-1", "touch /d/new"), ("db-2", "test -e /d/new")]
+    service = {**SERVER, "volumes": ["./data:/d"], "deploy": {"replicas": 2}}
+    sh.write({"db": service}, steps, place={"db": ["node-1", "node-2"]})
+    sh.play()
+
+
+@pytest.mark.long
+def test_a_data_folder_is_also_replaced_within_a_mount_around_it(sh, fuse):
+    services = {"db": {**IDLE, "volumes": ["./data:/d"]}, "web": {**IDLE, "volumes": [".:/app"]}}
+    sh.write(services, [("web", "touch /app/data/new"), ("db", "test -e /d/new")], data={"db": "/d"})
+    sh.play()
+
+
+@pytest.mark.long
 def test_a_built_image_tells_what_it_is_and_a_single_file_is_copied_too(sh):
     sh(
         r"cd app; mkdir db; echo mine >dump; "

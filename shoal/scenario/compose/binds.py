@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import posixpath
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Any
@@ -86,16 +86,16 @@ def plan_copies(binds: Iterable[Bind]) -> list[PrivateCopy]:
     ]
 
 
-def with_copy(model: Model, copy: PrivateCopy, *, covers: bool) -> Model:
+def with_copy(model: Model, copy: PrivateCopy, *, covered: Collection[str]) -> Model:
     """Return a project in which each mount of a path, or of a part of it, leads to its copy.
 
-    With ``covers``, the copy also hides the original from services that mount a folder around it.
+    In the services ``covered``, the copy also hides the original within a mounted folder around it.
     """
     services = dict(model["services"])
     for name, service in model["services"].items():
         if mounts := service.get("volumes"):
             redirected = [_redirect(model, mount, copy) for mount in mounts]
-            covering = _covering_mounts(model, mounts, copy) if covers else ()
+            covering = _covering_mounts(model, mounts, copy) if name in covered else ()
             services[name] = {**service, "volumes": [*redirected, *covering]}
     return {**model, "services": services, "volumes": {**model.get("volumes", {}), copy.key: {}}}
 

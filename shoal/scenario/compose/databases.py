@@ -49,6 +49,9 @@ DATA_FILES = ("PG_VERSION", "WiredTiger", "appendonlydir", "ibdata1", "mnesia")
 NOT_DATA = ("/docker-entrypoint-initdb.d", "/etc", "/run", "/usr/local/etc", "/var/log", "/var/run")
 """Where a server has its settings, sockets and logs, which tests on the user's machine may need."""
 
+SHELL_WORDS = frozenset((":", "-c", "bash", "cat", "date", "done", "echo", "fi", "gzip", "set", "sh", "true"))
+"""The parts of a command line that start neither a server nor a client."""
+
 _COMMAND = re.compile(
     r"(?:^|[;&|\n])\s*(?:(?:exec|do|then|until|while|(?:gosu|su-exec)\s+\S+|\S*entrypoint\S*)\s+)*([^\s;&|]+)"
 )
@@ -68,8 +71,19 @@ def holds_database(bind: Bind, service: Service, image: Mapping[str, Any]) -> bo
         bind.target, *map(posixpath.normpath, image.get("Volumes") or ())
     ):
         return True
+    if _is_project_folder(bind) and _has_data_mount(service, image):
+        return False
     # Any folder of a server can have its journal or a tablespace, which must stay in step with the rest.
     return is_server and not os.path.isfile(bind.source) and not is_path_in_folders(bind.target, *NOT_DATA)
+
+
+def _is_project_folder(bind: Bind) -> bool:
+    return os.path.isdir(bind.source) and any(bind.source.glob("*compose.y*ml"))
+
+
+def _has_data_mount(service: Service, image: Mapping[str, Any]) -> bool:
+    folders = (*DATA_FOLDERS, *map(posixpath.normpath, image.get("Volumes") or ()))
+    return any(is_path_in_folders(mount["target"], *folders) for mount in service.get("volumes", ()))
 
 
 def _is_server_image(service: Service, image: Mapping[str, Any]) -> bool:
@@ -88,7 +102,9 @@ def _runs_server(service: Service, image: Mapping[str, Any]) -> bool:
     if any(map(_is_server_port, ports)) or not PROGRAMS.isdisjoint(programs):
         return True
     # A server's image also runs clients and backups. An unknown script is taken to start the server.
-    return _is_server_image(service, image) and not any(map(_is_client, programs))
+    is_overridden = service.get("command") or service.get("entrypoint")
+    chosen = _programs_of(service if is_overridden else {"command": image.get("Cmd")}, {}) - SHELL_WORDS
+    return _is_server_image(service, image) and not (chosen and all(map(_is_client, chosen)))
 
 
 def _is_client(program: str) -> bool:

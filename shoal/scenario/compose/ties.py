@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from shoal.node.containers.host_paths import emulated_host_path
 from shoal.node.model.access import is_path_in_folders
-from shoal.node.model.mount import DOCKER_ROOT, RUN, SHARED_MEMORY, SOCKET
+from shoal.node.model.mount import DATA_LABEL, DOCKER_ROOT, RUN, SHARED_MEMORY, SOCKET
 from shoal.scenario.compose.deploy import Service
 from shoal.scenario.compose.names import Model, find_replica
 
@@ -41,6 +41,7 @@ def same_host_requirements(model: Model) -> Iterator[SameHostRequirement]:
         for key, other in same_host_dependencies(model, name):
             yield SameHostRequirement((name, other), f"{name} names {other} in {key}")
         yield from _requirements_from_host_access(model, name)
+        yield from _requirements_from_data_label(model, name)
     yield from _requirements_from_networks(model)
 
 
@@ -65,6 +66,29 @@ def same_host_dependencies(model: Model, name: str) -> Iterator[tuple[str, str]]
 def is_on_default_bridge(service: Service) -> bool:
     """Return whether a service is in the network `bridge`, which has no name server."""
     return service.get("network_mode") in ("bridge", "default")
+
+
+def _requirements_from_data_label(model: Model, name: str) -> Iterator[SameHostRequirement]:
+    """Tie a service to those that mount its data folder, a part of it, or a folder around it."""
+    services = model["services"]
+    folders = [*filter(None, services[name].get("labels", {}).get(DATA_LABEL, "").split(":"))]
+    for target, data in _bind_sources(services[name]).items():
+        if not is_path_in_folders(target, *folders):
+            continue
+        for other, service in services.items():
+            if other != name and any(
+                is_path_in_folders(source, data) or is_path_in_folders(data, source)
+                for source in _bind_sources(service).values()
+            ):
+                cause = f"{other} mounts the data folder of {name}"
+                yield SameHostRequirement((name, other), cause, f"{other} does not see its changes")
+
+
+def _bind_sources(service: Service) -> dict[str, str]:
+    """Return the source of each bind mount, by its target."""
+    return {
+        mount["target"]: mount["source"] for mount in service.get("volumes", ()) if mount["type"] == "bind"
+    }
 
 
 def _requirements_from_host_access(model: Model, name: str) -> Iterator[SameHostRequirement]:

@@ -54,11 +54,18 @@ class PrivateCopies:
         self._testbed, self._binds = testbed, binds_of(project)
         watched = [*binds_of_data_folders(project)]
         self._copies = plan_copies([*watched, *databases])
+        self.shared_keys = [copy.key for copy in self._copies if not _binds_within(watched, copy)]
+        """The copies that all hosts share, as they would share the user's folder."""
         model = project.model
         for copy in self._copies:
             # Other hosts cannot see a data folder, and covering a missing folder would create it.
-            covers = os.path.exists(copy.source) and not _binds_within(watched, copy)
-            model = with_copy(model, copy, covers=covers)
+            owners = [bind.service for bind in _binds_within(watched, copy)]
+            covered = [
+                name
+                for name in project.services_in_dependency_order
+                if os.path.exists(copy.source) and not project.are_on_different_hosts((name, *owners))
+            ]
+            model = with_copy(model, copy, covered=covered)
         self.project = dataclasses.replace(project, model=model)
         """The project that mounts the copies."""
 
@@ -70,8 +77,13 @@ class PrivateCopies:
                 f"a private copy of {_short_path(copy.source)} is mounted in {services}, "
                 "and deleted after the run"
             )
-            if os.path.exists(copy.source) and is_foreign(copy.source):
-                yield f"that copy belongs to nobody: {describe_foreign_owner(copy.source, 'own')}"
+        yield from self.describe_ownerless_copies()
+
+    def describe_ownerless_copies(self) -> Iterator[str]:
+        """Yield the cause and the remedy for each copy that could not keep its owner."""
+        for source in (copy.source for copy in self._copies):
+            if os.path.exists(source) and is_foreign(source):
+                yield f"the copy belongs to nobody: {describe_foreign_owner(source, 'own')}"
 
     def describe_real_mounts(self) -> Iterator[str]:
         """Yield a note on each path of the user that containers can still change."""

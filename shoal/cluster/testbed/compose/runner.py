@@ -209,6 +209,7 @@ class ComposeProjectRunner:
         self._volumes: dict[str, dict[str, Any]] = {}
         """The section `volumes` of the file for each host."""
         self._used: list[str] = []
+        self._ownerless_copies: list[str] = []
         self.notes: list[str] = []
         """For the result: which of the user's folders are copied, and which are real."""
         self.copy_notes: list[str] = []
@@ -242,10 +243,12 @@ class ComposeProjectRunner:
             for name in project.services_in_dependency_order:
                 if name != may_fail:
                     await self._wait_for_service(docker, name, ends=False)
-        except ProjectStartFailed:
+        except ProjectStartFailed as error:
             self._testbed.crash_logs.scan_new_lines()
             if troubles := self._testbed.crash_logs.troubles:  # the project may be right
                 raise Unsupported(next(iter(troubles))) from None
+            if self._ownerless_copies:
+                raise Unsupported(f"{error}. The cause may be that {self._ownerless_copies[0]}") from None
             raise
 
     async def _prepare_hosts(self) -> None:
@@ -260,7 +263,9 @@ class ComposeProjectRunner:
         databases = await self._find_database_binds() if testbed.mounts_real_files else []
         copies = PrivateCopies(self.project, databases, testbed)
         self.project, self._file = copies.project, copies.project.compose_file_for_hosts()
-        self._volumes = await volumes_by_host(self.project, testbed, lambda _: None)  # it has warned above
+        self._ownerless_copies = [*copies.describe_ownerless_copies()]
+        # The first call has given the warnings.
+        self._volumes = await volumes_by_host(self.project, testbed, lambda _: None, copies.shared_keys)
         for node, volumes in self._volumes.items():
             await reject_existing_volumes(testbed, node, volumes)
             self._used.append(node)

@@ -14,11 +14,15 @@ from shoal.scenario.worlds.failure_facts import FailureFacts
 
 
 async def volumes_by_host(
-    project: DeployableComposeProject, testbed: LiveTestbed, warn: Callable[[str], None]
+    project: DeployableComposeProject,
+    testbed: LiveTestbed,
+    warn: Callable[[str], None],
+    shared_copies: Sequence[str] = (),
 ) -> dict[str, dict[str, Volume]]:
     """Build the top-level `volumes` section of each host's Compose file, keyed by host name.
 
-    Hosts that run none of the project's services are omitted.
+    Hosts that run none of the project's services are omitted. The volumes ``shared_copies`` are also shared
+    between the replicas of one service.
     """
     sections: dict[str, dict[str, Volume]] = {
         node: {} for name in project.services_in_dependency_order for node in project.hosts_of(name)
@@ -35,7 +39,8 @@ async def volumes_by_host(
             volume, holders = empty, hosts
         by_host = dict.fromkeys(hosts, volume)
         # Only a private copy gets here on several machines, each of which has its own original.
-        if key in shared_keys and testbed.hosts[holders[0]].connections is None:
+        is_shared = key in shared_keys or (key in shared_copies and len(by_host) > 1)
+        if is_shared and testbed.hosts[holders[0]].connections is None:
             original, link = shared_volume_definitions(
                 key, volume, testbed.configs[holders[0]].directory.resolve() / "volumes"
             )
