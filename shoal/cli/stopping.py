@@ -46,13 +46,13 @@ def stop_and_report(cluster: Cluster) -> None:
 
 def describe_deletion(name: str) -> str:
     """Return the message that reports a cluster's deletion. Call it while the cluster still exists."""
-    volumes = volume_names(cluster_directory_path(name))
-    text = f"Deleted cluster {name}, with its containers, images, networks, services, secrets and volumes."
+    volumes = sorted(volume_names(cluster_directory_path(name)), key=len)  # anonymous volumes come last
+    text = f"Deleted cluster {name}, with its containers, networks, services, secrets and volumes."
     if volumes:
         text += f"\nThe volumes were: {', '.join(volumes[:VOLUMES_SHOWN_MAX])}"
     if len(volumes) > VOLUMES_SHOWN_MAX:
         text += f", and {len(volumes) - VOLUMES_SHOWN_MAX} more"
-    return text
+    return f"{text}\nIts images are gone too, but their layers stay in the cache."
 
 
 def suggest_unsetting_docker_host(name: str) -> None:

@@ -171,7 +171,7 @@ def add_nodes(options: ClusterOptions, given: Collection[str]) -> Cluster:
     with claim_cluster_name(name):
         running = require_running_cluster(name)
         count = len(running.nodes)
-        if "nodes" not in given or options.nodes <= count or running.is_remote:
+        if "nodes" not in given or options.nodes == count or running.is_remote:
             raise _already_running(name)
         planned = stored_options.apply_options(running, options, given)
         if changed := stored_options.changed_settings(running, planned):

@@ -113,13 +113,26 @@ def test_a_volume_of_the_subordinate_user_stays_usable(sh):
     sh("mkdir later; docker run --rm -v older:/app app chmod 700 /app")
     run = f"docker run --rm {ME} -v $PWD/later:/d -v older:/app app touch /app/a"
     warning = sh(run)
-    assert "older has files of that user" in warning
+    assert "older has files of that id" in warning
     sh(warning.rpartition("again: ")[2])
     assert sh(f"{run} /d/x") == ""
 
 
-def test_the_user_of_an_image_does_not_become_her(sh):
-    assert sh("mkdir plain; docker run --rm -v $PWD/plain:/d app stat -c %u /d") == "0"
+def test_the_user_of_an_image_becomes_her_only_to_write_her_folder(sh):
+    assert sh("mkdir plain; docker run --rm -v $PWD/plain:/d:ro app stat -c %u /d") == "0"
+    sh("docker run --rm -v $PWD/plain:/d app touch /d/new; test -O plain/new")
+
+
+def test_an_entrypoint_that_is_given_her_uid_leaves_her_folder_to_her(sh):
+    sh("""mkdir -m 700 config
+        docker run --rm -e PUID=$(id -u) -v $PWD/config:/d base sh -ec 'touch /d/new; chown -R $PUID /d'
+        test -O config -a -O config/new""")
+
+
+def test_a_chown_by_another_container_is_named_when_it_matters(sh):
+    sh(f"""mkdir late; docker create --name late {ME} -v $PWD/late:/d -v taken:/w base touch /d/x
+        docker run --rm -v taken:/w base chown $(id -u) /w""")
+    assert "the volume taken has files of that id" in sh("fails docker start -a late")
 
 
 @pytest.mark.long

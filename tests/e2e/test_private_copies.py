@@ -89,7 +89,7 @@ def test_all_services_share_the_copy_of_a_closed_folder_and_other_mounts_stay_re
 
 @pytest.mark.long
 def test_replicas_on_two_hosts_share_one_copy(sh):
-    steps = [("db-1", "touch /d/new"), ("db-2", "test -e /d/new")]
+    steps = [("app-db-1", "touch /d/new"), ("app-db-2", "test -e /d/new")]
     service = {**SERVER, "volumes": ["./data:/d"], "deploy": {"replicas": 2}}
     sh.write({"db": service}, steps, place={"db": ["node-1", "node-2"]})
     sh.play()

@@ -40,7 +40,7 @@ from .store import LayerStore, ManifestAndConfigCache, NewerFormatError
 from .workspace import DISK_FULL, ImageOperationWorkspace
 
 DOCKER_HUB_ADDRESS = "https://registry-1.docker.io"
-NO_INTERNET = "this cluster was started with --no-internet"
+NO_INTERNET = "this cluster was started with --no-internet or SHOAL_NODE_INTERNET=false"
 
 
 def _layer_store_for_node(config: NodeConfig) -> LayerStore:

@@ -1,7 +1,7 @@
 """Decides which containers run as the user herself, and prepares them. keeper/own_id.py explains how.
 
 That takes a copy of the image, and changes who owns the container's files. So a container gets it only if
-`--user` names her uid, and it could not use its mounts otherwise.
+its user has her uid, and it could not use its mounts otherwise.
 """
 
 from __future__ import annotations
@@ -26,6 +26,8 @@ from .bind_sources import BindMountChecker
 
 NETWORK_CAPABILITIES = {"ALL", "NET_ADMIN", "NET_RAW"}
 """They have no effect in the inner user namespace, because the keeper's owns the container's network."""
+UID_VARIABLES = ("PUID", "USER_UID")
+"""They name the user to which an entrypoint drops from root, in the images of LinuxServer.io and Gitea."""
 
 
 def names_own_uid(spec: ContainerSpec) -> bool:
@@ -45,16 +47,43 @@ class OwnIdChooser:
         """Say why a new container with the user's uid cannot use her files; "" if it can, or has none."""
         has_her_files = names_own_uid(self.container.spec) and self.sources.mounts_of_machine(self._mounts)
         if has_her_files and (conflict := await self._conflict()):
-            return f"User {os.geteuid()} of this container lacks your rights to your files: {conflict}"
+            return _describe_conflict(conflict)
         return ""
+
+    async def limitation(self, directory: Path, uid: int) -> str:
+        """Say why a starting container with her uid cannot use all its mounts; "" if it can.
+
+        Another container may have changed their owners since this container was created.
+        """
+        if not self._becomes_her(uid) or not (of_container(directory) or await self._writes_her_folder()):
+            return ""
+        conflict = await self._conflict()
+        return conflict and _describe_conflict(conflict)
+
+    def _becomes_her(self, uid: int) -> bool:
+        """Return whether a container that starts as ``uid`` has her uid, or is told to drop to it."""
+        own = os.geteuid()
+        if uid != 0:
+            return uid == own
+        is_told = any(f"{name}={own}" in self.container.spec.environment for name in UID_VARIABLES)
+        return is_told and own != 0 and not self.keeper.remedy
+
+    async def _writes_her_folder(self) -> bool:
+        """Return whether a writable mount is her folder, or an experiment's copy of such a folder."""
+        for mount in self._mounts:
+            if not (mount.read_only or (mount in self._volumes and mount.copy_up)):
+                top, *_ = await self._owners(mount) or [0]
+                if top == 0:
+                    return True
+        return False
 
     async def convert_if_needed(self, directory: Path, uid: int) -> bool:
         """Decide at the first start of a container whose user is ``uid``. Return whether it was converted."""
-        if uid == 0 or uid != os.geteuid() or self.container.state.has_run or of_container(directory):
+        if not self._becomes_her(uid) or self.container.state.has_run or of_container(directory):
             return False
         if not await self._is_needed() or await self._conflict():
             return False
-        own = OwnId(uid, os.getegid(), has_others=not self.keeper.remedy)
+        own = OwnId(os.geteuid(), os.getegid(), has_others=not self.keeper.remedy)
         await self.keeper.run_request(LayerRequestHandlers.convert_to_own_id, str(directory), own)
         for volume in self._volumes:
             if not volume.read_only:
@@ -73,7 +102,7 @@ class OwnIdChooser:
         if any(_mark_of(volume).exists() for volume in self._volumes):
             return True  # also for an image's USER: those who share a volume must agree on its owners
         if not names_own_uid(self.container.spec):
-            return False
+            return await self._writes_her_folder()
         if self.keeper.remedy or max(os.geteuid(), os.getegid()) > OWNER_MAX:
             return True  # the keeper has no such user
         for mount in self._mounts:
@@ -97,8 +126,10 @@ class OwnIdChooser:
             if uid in await self._owners(mount):
                 source = mount.name or mount.source
                 return (
-                    f"{source} has files of that user. Make them yours, and create the container again: "
-                    f"docker run --rm -v {shlex.quote(source)}:/files alpine "
+                    f"the {'volume' if mount.name else 'folder'} {source} has files of that id. "
+                    f"Drop any chown to {uid} in other containers, give the files to yourself (their root), "
+                    "and create this container again: "
+                    f"docker run --rm -v {shlex.quote(source)}:/files alpine:built-in "
                     f"find /files -user {uid} -exec chown -h 0:0 {{}} +"
                 )
         return ""
@@ -106,6 +137,10 @@ class OwnIdChooser:
     async def _owners(self, mount: MountPoint) -> list[int]:
         path = str(Path(mount.source, mount.subpath))
         return await self.keeper.run_request(MountRequestHandlers.sample_owners, path)
+
+
+def _describe_conflict(conflict: str) -> str:
+    return f"User {os.geteuid()} of this container cannot be both you and a subordinate id: {conflict}"
 
 
 def _mark_of(volume: MountPoint) -> Path:

@@ -269,8 +269,11 @@ class CrunRuntime:
         if foreign := await self._foreign_folders(container):
             program.on_limitation(foreign[0])
         tree, user = await self._mount_root(keeper, program, directory)
-        if await OwnIdChooser(container, keeper, self._bind_sources).convert_if_needed(directory, user.uid):
+        chooser = OwnIdChooser(container, keeper, self._bind_sources)
+        if await chooser.convert_if_needed(directory, user.uid):
             tree, user = await self._mount_root(keeper, program, directory)
+        elif conflict := await chooser.limitation(directory, user.uid):
+            program.on_limitation(conflict)
         own_id = of_container(directory)
         user = limitations.require_existing_user(user, own_id, keeper.remedy)
         if self.host_files is not None:
