@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.session import need_command
 from tests.support.waiting import TIMEOUT_S
 
 pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.usefixtures("crun")]
@@ -149,6 +150,7 @@ def test_a_bad_row_is_found_and_played_again(user):
     ],
 )
 def test_a_worker_is_killed_in_the_middle_of_a_job(user, take, finish, effect):
+    need_command("redis-cli", "redis-tools")
     (user.folder / "compose.override.yaml").unlink()
     project = QUEUE.replace("PORT", str(user.port)).replace("TAKE", take).replace("FINISH", finish)
     (user.folder / "compose.yaml").write_text(project)
