@@ -208,10 +208,10 @@ def teaches(project: Project) -> str:
 def returns_after_a_kill(project: Project) -> str:
     """The next start resumes the cluster, and the user's certificate still works."""
     inside(project, "shoal down; shoal up -d")
-    project.shell("docker --context shoal-2 run --rm -v work:/work alpine sh -c 'echo again >/work/file'")
+    project.shell("docker --context shoal-2 run --rm -v work:/data alpine sh -c 'echo again >/data/file'")
     project.compose("kill")
     project.compose("up", "--detach", "--wait")
-    read = "docker --context shoal-2 run --rm -v work:/work alpine:built-in cat /work/file"
+    read = "docker --context shoal-2 run --rm -v work:/data alpine:built-in cat /data/file"
     shows(project, project.shell(read), r"(?m)^again$")
     return "killed; up: the same volume, and the same certificate"
 
