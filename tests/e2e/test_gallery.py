@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from shoal.cluster.deletion import delete_cluster_directory
 from shoal.guest.kernel.build import find_or_build_kernel
 from shoal.guest.processor import can_hide_random_instructions
 from shoal.guest.progress import Progress
@@ -27,7 +28,7 @@ LOST = re.compile(r"[1-9][\d,]* of [\d,]+ confirmed writes? (were|was) lost")
 
 
 @pytest.fixture(scope="module")
-def laptop(needs_root, docker_cli, crun):
+def laptop(further_ids, docker_cli, crun):
     """Three hosts that have the images, and a copy of the gallery."""
     with tempfile.TemporaryDirectory(prefix="shoal-") as name:  # a short path, for sockets lie in it
         terminal = Terminal(folder := Path(name))
@@ -40,11 +41,19 @@ def laptop(needs_root, docker_cli, crun):
             yield terminal
         finally:
             terminal("shoal down")
+            delete_cluster_directory(terminal.layers)  # some files belong to subordinate ids
 
 
 @pytest.fixture(params=["play", "sim"])
 def engine(request):
     return request.param
+
+
+@pytest.fixture
+def disks(engine, request):
+    """Only a live cluster needs this machine's FUSE device. The guest has its own."""
+    if engine == "play":
+        request.getfixturevalue("fuse")
 
 
 @pytest.fixture(params=range(int(os.environ.get("SHOAL_GALLERY_RUNS", "1"))))
@@ -99,7 +108,7 @@ def leaders(result, role):
 
 
 @pytest.mark.parametrize("system", ["redis", "postgres"])
-def test_a_power_failure_loses_the_last_unsynced_writes(fuse, play, system):
+def test_a_power_failure_loses_the_last_unsynced_writes(disks, play, system):
     result = play(f"{system}/power-failure.yaml", fails=True)
     before = [write for write in confirmed(result) if write["began"] < step_of(result, "kill")["ended"]]
     gone = lost(result)
@@ -118,7 +127,7 @@ def test_a_power_failure_loses_the_last_unsynced_writes(fuse, play, system):
         ("postgres", "SYNCHRONOUS_COMMIT=on"),
     ],
 )
-def test_a_power_failure_loses_no_synced_write(fuse, play, system, setting):
+def test_a_power_failure_loses_no_synced_write(disks, play, system, setting):
     result = play(f"{system}/power-failure.yaml", setting, fails=False)
     assert (
         len([write for write in confirmed(result) if write["ended"] < step_of(result, "kill")["ended"]]) > 15
@@ -193,13 +202,13 @@ def test_postgresql_has_the_anomalies_of_the_hermitage_table(play, level, shown,
     assert any(allowance.endswith(allows) for allowance in workload["allows"])
 
 
-def test_jetstream_loses_confirmed_messages_if_all_hosts_lose_power(fuse, play):
+def test_jetstream_loses_confirmed_messages_if_all_hosts_lose_power(disks, play):
     result = play("nats/power-failure.yaml", fails=True)
     assert lost(result)
     assert len({fault["at"] for fault in result["faults"]}) == 1
 
 
-def test_jetstream_loses_nothing_if_it_syncs_each_write(fuse, play):
+def test_jetstream_loses_nothing_if_it_syncs_each_write(disks, play):
     result = play("nats/power-failure.yaml", "SYNC_INTERVAL=always", fails=False)
     assert all(risk["before"] > 15 and risk["after"] for risk in result["workloads"][0]["risks"])
 
