@@ -100,7 +100,8 @@ class Release:
         left_out: Sequence[str] = ("./usr/share/*",),
     ) -> None:
         """Make a folder of packages and all that they need; it appears when it is whole."""
-        self.apt.run("apt-get", "install", "--yes", "--no-install-recommends", "--download-only", *packages)
+        options = "--yes", "--no-install-recommends", "--download-only", "-o", "Debug::NoLocking=true"
+        self.apt.run("apt-get", "install", *options, *packages)
         making = root.with_name(f"making-{os.getpid()}")
         shutil.rmtree(making, ignore_errors=True)
         making.mkdir(parents=True)

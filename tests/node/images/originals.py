@@ -6,6 +6,7 @@ Like the originals, they start as root, prepare their folders, and go on as a us
 from __future__ import annotations
 
 import gzip
+import os
 import shutil
 import subprocess
 import sys
@@ -73,8 +74,11 @@ def debian(packages: Sequence[str], compiled: Sequence[str]) -> list[Layer]:
             release = Release(Path(folder, "apt"), "bookworm")
             release.download(packages, root := Path(folder, "root"), left_out=NOT_NEEDED)
             compiling = ["python3", "-m", "compileall", "-q", "/usr/lib/python3.11", *compiled]
-            subprocess.run(["chroot", root, *compiling], check=True)
-            subprocess.run(["tar", "-C", root, "-I", "gzip -1", "-cf", f"{folder}/layer", "."], check=True)
+            as_root = ["unshare", "--map-root-user"] if os.geteuid() else []
+            subprocess.run([*as_root, "/usr/sbin/chroot", root, *compiling], check=True)
+            subprocess.run(
+                [*as_root, "tar", "-C", root, "-I", "gzip -1", "-cf", f"{folder}/layer", "."], check=True
+            )
             shutil.move(f"{folder}/layer", kept)
     configured = archive(
         entry("etc/passwd", "".join(f"{name}:x:{uid}:{uid}::/root:/bin/sh\n" for name, uid in USERS.items())),
