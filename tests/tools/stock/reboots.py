@@ -23,7 +23,7 @@ LAST_CHANGES_HOLD = (
     "test ! -s ~/unsynced",  # the control: the machine has really lost its cache
     'eval "$(shoal env node-1)"',
     "for kind in network secret volume; do docker $kind inspect late >/dev/null; done",
-    "docker exec notes-cache-1 grep kept /late",
+    "docker exec notes-cache-1 cat /late | grep kept",
     "docker run --rm mine true",
 )
 IS_STOPPED = "shoal status | grep 'is stopped'"
