@@ -13,8 +13,9 @@ from shoal.cli.in_container import compose_hosts
 from shoal.cli.output import name_option, print_next_step, python_interpreter_option
 from shoal.cli.start_progress import ClusterStartProgress
 from shoal.cli.stopping import stop_and_report
-from shoal.cluster import lifecycle, stored_options
+from shoal.cluster import stored_options
 from shoal.cluster.layout import ClusterOptions
+from shoal.cluster.lifecycle import add_nodes, resume, start
 from shoal.cluster.processes import is_process_alive
 from shoal.cluster.record import Cluster, ClusterError, load
 from shoal.cluster.stored_data import find_resumable_cluster
@@ -132,7 +133,7 @@ def command(
         announce_settings("--set", {"internet": requested.settings["internet"]})
     existing = load(name)
     if existing is not None and not existing.is_stopped and not is_simulated:
-        grown = lifecycle.add_nodes(requested, _given_options())
+        grown = add_nodes(requested, _given_options())
         _report_changes(existing, grown)
         print_next_step(suggested_command("status", name))
         return
@@ -173,11 +174,11 @@ def _start_or_resume(requested: ClusterOptions, stopped: Cluster | None, *, is_s
         check_replay_spares_files(stopped)
     try:
         if stopped is not None:
-            cluster = lifecycle.resume(requested, _given_options(), progress.show_ready_count)
+            cluster = resume(requested, _given_options(), progress.show_ready_count)
         elif is_simulated:
             cluster = _start_simulated_cluster(requested)
         else:
-            cluster = lifecycle.start(requested, progress.show_ready_count)
+            cluster = start(requested, progress.show_ready_count)
     finally:
         progress.erase_line()
     if stopped is not None:

@@ -72,6 +72,8 @@ def _requirements_from_data_label(model: Model, name: str) -> Iterator[SameHostR
     """Tie a service to those that mount its data folder, a part of it, or a folder around it."""
     services = model["services"]
     folders = [*filter(None, services[name].get("labels", {}).get(DATA_LABEL, "").split(":"))]
+    if not folders:
+        return
     for target, data in _bind_sources(services[name]).items():
         if not is_path_in_folders(target, *folders):
             continue

@@ -70,7 +70,7 @@ def test_a_terminal_that_does_not_know_shoal_is_told_its_path(
     ("typed", "meant"),
     [
         ("statsu", "Did you mean status"),
-        ("stop", "Did you mean down?"),
+        ("delete", "Did you mean down?"),
         ("chaos partion", "Did you mean 'partition'?"),
         ("zzz", 'There is no command "zzz".\n'),
     ],

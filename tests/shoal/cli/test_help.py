@@ -46,7 +46,10 @@ def test_every_command_stands_under_one_heading() -> None:
         heading: re.findall(r"^  (\w+)  ", rows, re.M)
         for heading, rows in re.findall(r"^(\S.*):\n((?:  .*\n)+)", text, re.M)
     }
-    assert next(iter(sections.items())) == ("Get started", ["demo", "try", "up", "env", "status", "down"])
+    assert next(iter(sections.items())) == (
+        "Get started",
+        ["demo", "try", "up", "env", "status", "stop", "down"],
+    )
     assert "Commands" not in sections
     listed = [name for names in sections.values() for name in names]
     for row in text.partition("More commands")[2].splitlines()[1:]:

@@ -82,7 +82,12 @@ def test_all_who_mount_a_watched_volume_use_its_server() -> None:
         {"name": "shop", "services": SERVICES}, scenario
     ).compose_file_for_hosts()["services"]
     labels = {name: service.get("labels") for name, service in services.items()}
-    assert labels == {"db": {"shoal.data": "/data"}, "backup": {"shoal.data": "/from"}, "web": None}
+    assert labels == {
+        "db": {"shoal.data": "/data"},
+        "backup": {"shoal.data": "/from"},
+        "web": None,
+        "cache": None,
+    }
 
 
 def test_without_the_device_a_scenario_is_refused_and_the_doctor_says_why(monkeypatch, tmp_path) -> None:

@@ -26,7 +26,7 @@ async def test_nodes_that_refuse_or_never_begin_are_named_once(tmp_path, monkeyp
         yield SimpleNamespace(capture_packets=lambda _: contextlib.nullcontext(silence()))
 
     monkeypatch.setattr(live, "connect_node", connect_node)
-    monkeypatch.setattr(live, "load", lambda _: object())
+    monkeypatch.setattr(live, "load", lambda _: SimpleNamespace(is_stopped=False))
     monkeypatch.setattr(live, "RETRY_S", 0.01)
     messages = []
     listener = SimpleNamespace(emit=messages.append, show_progress=lambda _: None)
