@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import secrets
@@ -12,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from shoal.cluster.address_blocks import preferred_block
 from shoal.cluster.processes import find_cluster_processes, identify_process
 from shoal.cluster.record import home
 from tests.support.crashes import crash, shut_down
@@ -28,7 +30,8 @@ class User:
     def __init__(self, type_in):
         self._type_in = type_in
         # The name chooses the addresses, which another test must not take while the cluster is stopped.
-        self.name = f"c{secrets.token_hex(3)}"
+        names = (f"c{secrets.token_hex(3)}" for _ in itertools.count())
+        self.name = next(name for name in names if preferred_block(name) >= 100)
         self.directory = Path(type_in("echo $SHOAL_HOME").strip(), self.name)
 
     def __call__(self, commands):

@@ -19,7 +19,7 @@ from shoal.kvstore.store import OPERATIONS_MAX, Delete, Store, Transaction
 class Bench(ABC):
     """``store`` and ``other`` are two clients of the same data (SQLite: one client, twice)."""
 
-    shortest_ttl_s = 0.05
+    shortest_ttl_s = 0.25
     store: Store
     other: Store
 
