@@ -34,11 +34,14 @@ def test_a_cluster_of_an_earlier_release_resumes(place, release, option, ending)
     (source := place.path / "source").mkdir()
     unpack = f"git archive {RELEASES[release]} shoal node kvstore labs deploy | tar -x -C {source}"
     subprocess.run(["bash", "-o", "pipefail", "-c", unpack], cwd=Path(__file__).parents[2], check=True)
-    name = f"old-{RELEASES[release]}-{ending}"  # the name chooses the addresses
+    name = "old"
+    # No name leads to these addresses, so no other test takes them while the cluster is stopped.
+    block = 200 + 2 * list(RELEASES).index(release) + (ending == "stop")
+    addresses = [] if option == "--simulated" else ["--block", str(block)]
     place.environment |= {"SHOAL_CLUSTER": name, "SHOAL_NODE_LAYER_STORE": str(place.path / "layers")}
     directory = place.path / "home" / name
     subprocess.run(
-        [sys.executable, "-m", "shoal", "up", "-d", "--hosts", "2", *option.split()],
+        [sys.executable, "-m", "shoal", "up", "-d", "--hosts", "2", *option.split(), *addresses],
         cwd=source,
         env=place.environment,
         check=True,
