@@ -106,7 +106,7 @@ def test_without_its_supervisor_a_cluster_works_on_and_goes_without_a_trace(brok
     os.kill(cluster.supervisor.pid, signal.SIGKILL)
     assert broken.can_change()
     assert traffic_goes_on(broken)
-    with pytest.raises(ClusterError, match=r'does not answer.*stop the cluster with "shoal down --name \S+"'):
+    with pytest.raises(ClusterError, match=r'does not answer.*stop the cluster with "shoal stop --name \S+"'):
         restart(broken.name, "node-3")
     log = cluster.directory / "etcd" / "etcd.log"
     with log.open("ab") as inherited:
