@@ -329,9 +329,7 @@ def load(name: str) -> Cluster | None:
     """
     path = cluster_directory_path(name) / "cluster.json"
     try:
-        cluster = msgspec.json.decode(
-            CLUSTER.check_json_version(path.read_bytes(), path), type=Cluster, dec_hook=_decode_path
-        )
+        cluster = _decoder.decode(CLUSTER.check_json_version(path.read_bytes(), path))
     except UnknownFormat as error:
         raise ClusterFromNewerVersion(str(error)) from None
     except FileNotFoundError:
@@ -349,6 +347,10 @@ def load(name: str) -> Cluster | None:
 def _decode_path(kind: type, value: object) -> object:
     assert kind is Path, f"records hold no {kind}"
     return Path(str(value))
+
+
+# msgspec analyses a type at its first use, and crashes the process if a second thread decodes it meanwhile.
+_decoder = msgspec.json.Decoder(Cluster, dec_hook=_decode_path)
 
 
 def stopped_advice(cluster: Cluster) -> str:
