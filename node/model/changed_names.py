@@ -36,6 +36,7 @@ the entries in sorted order, so the outcome depends only on the changes and the 
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 import random
 from collections.abc import Iterable
 from typing import Generic, TypeVar
@@ -135,3 +136,20 @@ class UnsyncedDirectoryChanges(Generic[Entry]):
 
     def _moves_directory(self, entry: Entry) -> bool:
         return entry in self._directories and self._changes[entry][1] in self._before
+
+
+def describe_changed_names(before: dict[str, int], now: dict[str, int]) -> Iterator[str]:
+    """Describe how the inodes of paths have changed. The inode 0 means that the path does not exist."""
+    old_paths, named = {number: path for path, number in before.items()}, set(now.values())
+    for path, number in now.items():
+        if number == before[path]:
+            continue
+        if not number:
+            if before[path] not in named:
+                yield f"the removal of {path}"
+        elif number in old_paths:
+            yield f"the rename of {old_paths[number]} to {path}"
+        elif before[path] and before[path] not in named:
+            yield f"the replacement of {path}"
+        else:
+            yield f"the creation of {path}"

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from shoal.simulator.data_folders import SimulatedDataFolders, data_loss_of
+from shoal.simulator.world import rng_for_component
+from shoal.node.errors import Unavailable
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
@@ -185,10 +188,19 @@ class SimulatedTestbed(WorldListener):
         return
 
     async def data_folders(self, node: str, container: str) -> DataFolderFaultInjector:
-        raise Unsupported("`kill` with `point` or `power` needs a real program's data folder")
+        world, host = self._world, self._world.hosts[node]
+        if host.agent is None or world.is_frozen(node):
+            raise Unavailable(f"{node} is down or frozen: choose a time at which the host runs")
+        rng = rng_for_component(world.seed, f"{container}/{self.now():.1f}/disk")
+        return SimulatedDataFolders(container, host.disk, rng)
+
+    def write_back_data_folders(self) -> None:
+        for host in self._world.hosts.values():
+            host.disk.write_back()
 
     def data_losses(self, node: str, model: DiskModel = "strict") -> dict[str, PowerFailureDataLoss]:
-        return {}
+        losses = self._world.hosts[node].disk.last_losses
+        return {container: data_loss_of(container, undone) for container, undone in losses.items()}
 
     async def lose_store_member(self, member: int, duration_s: float) -> None:
         raise Unsupported("the simulated store has no members that can be lost")
@@ -197,6 +209,9 @@ class SimulatedTestbed(WorldListener):
 
     async def take_swarm_snapshot(self) -> SwarmSnapshot:
         return self._state.read(self._world.clock.now() - self._start)
+
+    def count_own_exits(self) -> int:
+        return self._transcript.own_exits
 
     def load(self) -> float:
         return 0.0

@@ -7,11 +7,14 @@ import shutil
 import time
 from pathlib import Path
 
-from shoal.node.edge.keeper.disk import copies, seen_calls, status
+from shoal.node.edge.keeper.disk import copies, seen_calls, status, sync_relay
+from shoal.machine import timeouts
 from shoal.node.edge.keeper.disk.crash_files import CrashPointFile
 from shoal.node.edge.keeper.disk.fault_files import DiskFault, DiskFaultInjectionFile
 from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
 from shoal.node.model.ext4 import DiskModel
+
+WRITE_BACK_S = 10.0
 
 
 class HostDisks:
@@ -85,6 +88,11 @@ class HostDisks:
     def seen_disk_calls(self, volume: str) -> list[tuple[DiskCallPattern, int]]:
         """Return each kind of call that a volume has seen, with its count. Paths are relative."""
         return list(seen_calls.read(self._volumes / volume).items())
+
+    def write_back(self) -> None:
+        """Make the changes in all mounted volumes durable. The host must not be frozen."""
+        if status.is_file_locked(self._directory / status.RELAY_LOCK):
+            sync_relay.request_sync(self._directory, WRITE_BACK_S * timeouts.timeout_scale_factor())
 
     def cut_power(self, volume: str, model: DiskModel) -> status.FuseVolumeStatus | None:
         """Make a volume lose unsynced changes at its next mount. Return its counters; None if it has none."""

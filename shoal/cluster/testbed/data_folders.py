@@ -13,7 +13,7 @@ from shoal.cluster.hosts.disks import HostDisks
 from shoal.node.edge.keeper.disk import fault_files, status
 from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
 from shoal.node.model.ext4 import DiskModel
-from shoal.scenario.results.fault_effects import counted
+from shoal.scenario.results.fault_effects import counted, list_paths
 from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.validation.data_folders import ADVICE
 from shoal.scenario.worlds.testbed import PowerFailureDataLoss, Unsupported
@@ -73,7 +73,7 @@ class LiveDataFolderFaultInjector:
         for path, volume in self.volumes.items():
             if (counters := self.disks.cut_power(volume, model)) is not None:
                 losses.append(_VolumeDataLoss(path, self.disks, volume, counters))
-        elsewhere, idle = _format_paths(self.outside, len(self.outside), OUTSIDE_MAX), ""
+        elsewhere, idle = list_paths(self.outside, len(self.outside), OUTSIDE_MAX), ""
         if not any(loss.counters.writes for loss in losses):
             idle = f"{self.name} wrote nothing to {' or '.join(self.volumes)}"
             idle += f", but to {elsewhere}: {ADVICE}" if elsewhere else ": cut the power later"
@@ -85,6 +85,7 @@ class LiveDataFolderFaultInjector:
                 lost and lost.needs_strict_model for lost in map(_VolumeDataLoss.lost_changes, losses)
             ),
             lambda: "; ".join(f"{calls} in {loss.path}" for loss in losses if (calls := loss.undone_calls())),
+            lambda: [path for loss in losses for path in loss.lost_paths()],
         )
 
 
@@ -125,10 +126,15 @@ class _VolumeDataLoss:
             self._lost = self._lost or self.disks.lost_changes(self.volume, self.counters.mounts)
         return self._lost
 
+    def lost_paths(self) -> list[str]:
+        """Return the first paths in the container that have lost a change, once they are known."""
+        lost = self.lost_changes()
+        return [f"{self.path}/{path}" for path in lost.paths] if lost else []
+
     def undone_calls(self) -> str:
         """Name the calls that the power failure undid; "" if there are none, or they are not known yet."""
         lost = self.lost_changes()
-        return _format_paths(lost.undone, lost.undone_total, len(lost.undone)) if lost else ""
+        return list_paths(lost.undone, lost.undone_total) if lost else ""
 
     def describe(self) -> str:
         """Describe how much of the volume was unsynced at the power failure, and which files lost data."""
@@ -138,7 +144,7 @@ class _VolumeDataLoss:
             unsynced = f"{counted(counters.files, 'file')} and {counted(counters.names, 'name')}"
             text = f"had not synced {unsynced} in {self.path}, after {writes}"
             if lost := self.lost_changes():
-                paths = _format_paths(lost.paths, lost.total, len(lost.paths))
+                paths = list_paths(lost.paths, lost.total)
                 text += f", and lost changes of {paths}" if paths else ", but lost nothing"
                 if lost.needs_strict_model:
                     text += " (only in the strict disk model)"
@@ -151,6 +157,3 @@ class _VolumeDataLoss:
         return text
 
 
-def _format_paths(paths: Sequence[str], count: int, most: int) -> str:
-    shown = ", ".join(path if path.isprintable() else ascii(path) for path in paths[:most])
-    return shown + (f" and {count - most:,} more" if count > most else "")

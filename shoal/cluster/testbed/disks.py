@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from shoal.cluster.record import ClusterError
 import asyncio
 import json
 import time
@@ -105,6 +106,15 @@ class LiveDiskFaultInjector:
             if other is not folders and other.is_running and is_shared:
                 raise Conflict(f"{name} shares a data folder with {other.name}: kill {node} instead")
         return folders
+
+    def write_back(self) -> None:
+        """Make the changes in the data folders of all running hosts durable. Raises Unsupported."""
+        for node, host in self._hosts.items():
+            try:
+                if node not in self._away and host.disks.watched_volumes():
+                    host.disks.write_back()
+            except (OSError, ClusterError) as error:
+                raise Unsupported(f"the data folders of {node} cannot be synced: {error}") from None
 
     async def end_faults(self, ids: tuple[str, ...] = ()) -> None:
         """Heal the injected disk faults with these ids, or all of them if no id is given."""

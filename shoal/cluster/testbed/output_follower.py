@@ -190,6 +190,12 @@ class LiveOutputCollector:
             with suppress(HostUnreachable):
                 self._hosts[node].output.record_kill()
 
+    def count_own_exits(self) -> int:
+        """Return how often programs have exited without being stopped, as far as the journals show."""
+        for journal in self._journals.values():
+            journal.read()
+        return self._transcript.own_exits
+
     async def read(
         self,
         start: float,

@@ -287,6 +287,12 @@ class LiveTestbed:
     async def data_folders(self, node: str, container: str) -> DataFolderFaultInjector:
         return await self._disks.folders_of_container(node, container)
 
+    def write_back_data_folders(self) -> None:
+        self._disks.write_back()
+
+    def count_own_exits(self) -> int:
+        return self._output.count_own_exits()
+
     def data_losses(self, node: str, model: DiskModel = "strict") -> dict[str, PowerFailureDataLoss]:
         return self._disks.cut_power(node, model)
 

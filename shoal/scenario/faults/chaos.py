@@ -23,7 +23,12 @@ from shoal.scenario.schema.targets import has_several_targets, with_one_target_p
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variables import variable_values_for_seed
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
-from shoal.scenario.validation.recipe_kinds import disk_fault_coverage_notes
+from shoal.scenario.validation.recipe_kinds import disk_model_notes, undrawn_disk_faults
+from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
+from shoal.scenario.validation.data_folders import has_data_folders
+
+FIRST_START_PERIOD = 8
+"""In the seeds 0, 8, 16 and so on, the files of the first start have not yet reached the disk."""
 
 
 def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
@@ -35,6 +40,8 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
     scenario = _with_variable_values_for_seed(scenario, seed)
     if not scenario.chaos:
         return with_one_target_per_step(scenario, seed)
+    if scenario.installed is None and has_data_folders(scenario):
+        scenario = replace(scenario, installed=seed % FIRST_START_PERIOD != 0)
     steps: list[model.AnyStep] = []
     until: dict[str, float] = {}
     recipes: list[CommonRecipeFaultGenerator] = []
@@ -46,7 +53,7 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
             _append_with_ids(steps, until, recipe.generate_fault_steps(), math.inf)
             theme = f"is about {recipe.theme}, and " if recipe.theme else ""
             choices.append(f"this seed {theme}has turned on: {', '.join(recipe.kinds)}")
-            choices += disk_fault_coverage_notes(chaos, scenario)
+            choices += disk_model_notes(chaos, scenario)
         else:
             drawn = FaultGenerator(chaos, scenario, rng).generate_fault_steps()
             _append_with_ids(steps, until, drawn, chaos.until_s(scenario.lasts))
@@ -57,6 +64,7 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
         timeline=timeline,
         drawn=frozenset(until),
         until=until,
+        undrawn=tuple(undrawn_disk_faults(scenario)),
         targets=frozenset(name for chaos in scenario.chaos for name in chaos.nodes or chaos.containers),
     )
     if recipes:
@@ -84,10 +92,10 @@ def _append_with_ids(
     unique: dict[str, str] = {}
     for step in drawn:
         if model.is_fault(step):
-            unique[step.id] = identity = f"chaos-{len(until)}"
+            unique[step.id] = identity = f"{DRAWN_ID_PREFIX}{len(until)}"
             until[identity] = until_s
         else:
-            identity = f"chaos-{step.__struct_config__.tag}-{len(steps) - len(until)}"
+            identity = f"{DRAWN_ID_PREFIX}{step.__struct_config__.tag}-{len(steps) - len(until)}"
         if isinstance(step, model.HealStep):
             steps.append(replace(step, id=identity, ids=tuple(unique[name] for name in step.ids)))
         else:

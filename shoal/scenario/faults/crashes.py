@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from shoal.node.chaos.durations import span
-from shoal.node.errors import NodeError
+from shoal.node.errors import Conflict, NodeError
 from shoal.node.model.crash_points import CrashPointSpec
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
@@ -46,11 +46,14 @@ class CrashInjector:
                 raise StepFailed(f'there is no container "{step.container}"', FailureFacts("no container"))
             folders = await self.testbed.data_folders(placed.node, step.container)
         except (StepFailed, NodeError) as error:
-            self.record.record_failed_injection(self.record.record_fault_start(number, step), str(error))
+            refused = self.record.record_fault_start(number, step)
+            self.record.record_failed_injection(refused, str(error))
+            if isinstance(error, Conflict):
+                refused.obstacle = f"{step.container} gets no power failures or crash points, because {error}"
             facts = error.facts if isinstance(error, StepFailed) else FailureFacts.of_error(error)
             raise StepFailed(str(error), facts) from None
         armed = (
-            await folders.arm_crash_point(step.point, seed, tuple(self.tried.names)) if step.point else None
+            await folders.arm_crash_point(step.point, seed, (*self.tried.names, *self.tried.spared)) if step.point else None
         )
         fault = self.record.record_fault_start(number, step)
         fault.is_armed = armed is not None
@@ -121,6 +124,7 @@ class CrashInjector:
             return
         if step.power:
             fault.losses = [folders.cut_power(step.disk)]
+            fault.obstacle = fault.losses[0].obstacle
 
 
 async def _wait_for_crash_point(

@@ -168,7 +168,7 @@ class FaultGenerator:
             lasts=lasts,
             optional=True,
             point=point,
-            power=cuts_power and not self._chaos.nodes,
+            power=cuts_power and (point is not None or not self._chaos.nodes),
             disk=self._disk if cuts_power else "strict",
         )
 

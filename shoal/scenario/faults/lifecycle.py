@@ -171,12 +171,11 @@ class LifecycleStepExecutor:
             self._tasks.start(
                 self._undo_fault_at_time(fault, fault.began + lasts), f"return of {step.target_name}"
             )
-        if hosted and isinstance(step, model.KillStep) and self._testbed.world == "live":
-            fault.losses = [
-                loss
-                for name, loss in self._testbed.data_losses(step.node, step.disk).items()
-                if name in hosted
-            ]
+        if hosted and isinstance(step, model.KillStep):
+            by_container = self._testbed.data_losses(step.node, step.disk)
+            losses = [loss for name, loss in by_container.items() if name in hosted]
+            if losses or self._testbed.world == "live":  # a simulated host also loses other files
+                fault.losses = losses
 
     async def _apply_step_to_target(self, step: model.LifecycleStep) -> None:
         try:

@@ -29,7 +29,8 @@ from shoal.scenario.schema.chaos_kinds import Pick, RecipeKind, ScenarioChaos
 from shoal.scenario.schema.planned import can_observe_successful_requests, planned_end_of
 from shoal.scenario.schema.targets import number_of_targets_to_pick
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.validation.recipe_kinds import targets_by_fault_kind
+from shoal.scenario.validation.recipe_kinds import hosts_of_data_containers, targets_by_fault_kind
+from shoal.scenario.schema.roles import is_role
 
 SHARES: dict[RecipeKind, float] = {
     "kill": 0.6, "power-failure": 0.5, "crash-point": 0.6, "command": 0.7, "partition": 0.5, "pause": 0.3,
@@ -67,6 +68,8 @@ OCCASION_RATE = 0.5
 DISK_DELAY_S = (0.01, 0.5)
 GAP_S = 0.01
 """The least time between two faults that take the same target away."""
+FIRST_START_S = 1.0
+"""How long after its first write a system that is not installed loses power."""
 TAIL_S = 1.0
 """How long the clients go on once the system works again, so that they see what the last fault has done."""
 
@@ -84,6 +87,8 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         self._scenario = scenario
         self._targets = tuple(self._busy_until)
         self._reach = targets_by_fault_kind(chaos, scenario)
+        self._hosts = hosts_of_data_containers(scenario) if chaos.nodes else {}
+        """If the targets are hosts: the host of each container that a kill can hit."""
         self._picks = chaos.pick or rng.choice(PICKS)
         self.kinds: list[RecipeKind] = []
         """The kinds that this seed turns on."""
@@ -98,8 +103,32 @@ class CommonRecipeFaultGenerator(FaultGenerator):
 
     def generate_fault_steps(self) -> Iterator[model.AnyStep]:
         """Yield random fault steps, most of them preceded by a step that waits for a successful write."""
-        yield from self._random_faults_from(self._chaos.begins)
+        begins = self._chaos.begins
+        if self._scenario.installed is False and (failure := self._power_failure_after_first_start()):
+            yield from self._wait_for_write_step(begins)
+            yield failure
+            begins = Seconds(latest_end_of(failure) + 2 * GAP_S)
+        yield from self._random_faults_from(begins)
         yield from self._wait_for_write_step(self._until_s)
+
+    @property
+    def _command_can_trigger(self) -> bool:
+        """Whether the user's command can run beside a crash point of its target."""
+        return not (self._chaos.undo or self._chaos.nodes)
+
+    def _power_failure_after_first_start(self) -> model.KillStep | None:
+        """Return a power failure of as many targets as the user allows, before anything is written back."""
+        chaos, targets = self._chaos, self._reach.get("power-failure", ())
+        at = round_to_milliseconds(chaos.begins + FIRST_START_S)
+        lasts = Seconds(max(SHORTEST_S, chaos.lasts_s[0]))
+        if not targets or at + lasts + FIRST_START_S > self._until_s:
+            return None
+        if "power-failure" not in self.kinds:
+            self.kinds.append("power-failure")
+        most = max(number_of_targets_to_pick(pick, len(self._targets)) for pick in chaos.pick or ("all",))
+        names = tuple(self._rng.sample(targets, min(most, len(targets))))
+        failure = self._random_crash_without_target("power-failure", self.kinds, at, lasts)
+        return replace(failure, **self._reserve_targets(names, at + lasts))
 
     def _random_faults_from(self, begins: float) -> Iterator[model.AnyStep]:
         rng, chaos = self._rng, self._chaos
@@ -162,7 +191,7 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         """
         rng, at = self._rng, round_to_milliseconds(at_s)
         (kind,) = rng.choices(kinds, [self.shares[kind] for kind in kinds])
-        running = [name for name in self._reach[kind] if self._busy_until[name] < at]
+        running = [name for name in self._reach[kind] if self._busy_until[self._hosts.get(name, name)] < at]
         lasts_s = self._random_duration_s(kind)
         lasts = round_to_milliseconds(min(lasts_s, self._until_s - at))
         if lasts < SHORTEST_S or not running:
@@ -200,9 +229,9 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         The extra step restarts the program or runs the user's fault command. Both cause disk calls that are
         rare otherwise. A fault without a crash point is yielded alone.
         """
-        if not (isinstance(fault, model.KillStep) and fault.point):
-            yield fault
-        elif "command" in self.kinds and not self._chaos.undo and self._rng.random() < OCCASION_RATE:
+        if not (isinstance(fault, model.KillStep) and fault.point) or any(map(is_role, fault.containers)):
+            yield fault  # a container that is down has no role
+        elif "command" in self.kinds and self._command_can_trigger and self._rng.random() < OCCASION_RATE:
             yield fault
             yield self._command_step_for(fault.containers[0], fault.at, Seconds())
         elif fault.point.within > ARMING_S and self._rng.random() < OCCASION_RATE:
@@ -220,5 +249,8 @@ class CommonRecipeFaultGenerator(FaultGenerator):
             len(running), number_of_targets_to_pick(self._rng.choice(self._picks), len(self._targets))
         )
         names = tuple(self._rng.sample(running, count))
-        self._busy_until |= dict.fromkeys(names, until_s + GAP_S)
-        return {"nodes" if self._chaos.nodes else "containers": names}
+        return self._reserve_targets(names, until_s)
+
+    def _reserve_targets(self, names: tuple[str, ...], until_s: float) -> dict[str, Any]:
+        self._busy_until |= {self._hosts.get(name, name): until_s + GAP_S for name in names}
+        return {"nodes" if names[0] in self._chaos.nodes else "containers": names}

@@ -44,7 +44,7 @@ def recipe_for_seed(
 ) -> CommonRecipeFaultGenerator:
     """Return the generator that draws the faults of a seed."""
     reach, network_rate = targets_by_fault_kind(chaos, scenario), NETWORK_RATE
-    if "crash-point" in reach and _may_hold_timeline(scenario):
+    if "crash-point" in reach and not any(map(is_role, reach["crash-point"])) and _may_hold_timeline(scenario):
         if seed % SWEEP_PERIOD == 0:
             if seed // SWEEP_PERIOD % 2:  # a power failure can undo the very state that does harm
                 chaos = replace(chaos, without=(*chaos.without, "power-failure"))
@@ -143,7 +143,7 @@ class CrashPointSweepGenerator(CommonRecipeFaultGenerator):
     def __init__(self, chaos: ScenarioChaos, scenario: model.Scenario, rng: random.Random) -> None:
         super().__init__(chaos, scenario, rng)
         self.kinds = [kind for kind in self._reach if kind in ("power-failure", "crash-point")]
-        if "command" in self._reach and not chaos.undo:
+        if "command" in self._reach and self._command_can_trigger:
             self.kinds.append("command")
 
     def _random_faults_from(self, begins: float) -> Iterator[model.AnyStep]:

@@ -21,6 +21,8 @@ class TriedCrashPoints:
 
     def __init__(self, record: FaultHistory) -> None:
         self.names: dict[str, None] = {}
+        self.spared: tuple[str, ...] = ()
+        """The points that the scenario keeps sweeps away from."""
         self._record = record
         self._misses = Counter[tuple[str, bool]]()
         """By container and by whether it was down: how many kills of the sweep in a row have missed."""

@@ -52,15 +52,16 @@ async def measure_coverage(run: Run, result: Result) -> Coverage | None:
         ),
         absences=len(went_on),
         went_on=sum(went_on),
+        untried=(*variant.undrawn, *dict.fromkeys(fault.obstacle for fault in drawn if fault.obstacle)),
     )
 
 
 async def _seen_points(run: Run) -> tuple[list[str], bool]:
-    """Return the crash points that real programs have passed, and whether some may be missing."""
+    """Return the crash points that the programs have passed, and whether some may be missing."""
     points: list[str] = []
     may_lack = False
     for name, placed in run.docker.containers.items():
-        if run.testbed.world == "simulated" or not container_has_data_folder(run.scenario, name):
+        if not container_has_data_folder(run.scenario, name):
             continue
         if run.faults.is_node_unavailable(placed.node):
             may_lack = True

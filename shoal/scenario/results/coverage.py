@@ -30,6 +30,8 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
     """How many faults killed, paused or cut off some members, while clients could show progress."""
     went_on: int = 0
     """During how many of those the other members confirmed a new write."""
+    untried: tuple[str, ...] = ()
+    """Sentences on the faults that a `data` key calls for, and that could not happen."""
 
     def __add__(self, other: Coverage) -> Coverage:
         seen, hit = _union(self.seen_points, other.seen_points), {*self.hit_points, *other.hit_points}
@@ -43,6 +45,7 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
             longest_partition_s=max(self.longest_partition_s, other.longest_partition_s),
             absences=self.absences + other.absences,
             went_on=self.went_on + other.went_on,
+            untried=_union(self.untried, other.untried),
         )
 
     def summary_lines(self) -> Iterator[str]:

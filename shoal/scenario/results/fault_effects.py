@@ -122,3 +122,9 @@ def count_faults_on_working_system(effects: Sequence[FaultEffect]) -> tuple[int,
 def describe_fault_timing(on_working: int, known: int) -> str:
     """Format the summary line that says how many random faults hit a working system."""
     return f"{on_working:,} of {counted(known, 'random fault')} met a working system"
+
+
+def list_paths(paths: Sequence[str], count: int, most: int = 5) -> str:
+    """Join the first of ``count`` paths, or phrases with paths, and count the others."""
+    shown = ", ".join(path if path.isprintable() else ascii(path) for path in paths[:most])
+    return shown + (f" and {count - most:,} more" if count > most else "")

@@ -19,6 +19,8 @@ RecipeKind: TypeAlias = Literal[
     "loss", "slow-disk", "command", "full-disk", "failing-disk",
 ]  # fmt: skip
 DiskErrorKind: TypeAlias = Literal["full-disk", "failing-disk"]
+DRAWN_ID_PREFIX = "chaos-"
+"""The beginning of the id of each step that `chaos` generates."""
 LASTS_S = (0.1, 4.0)
 UNTIL_S = 15.0
 Pick: TypeAlias = Literal["one", "minority", "majority", "all"]

@@ -323,6 +323,9 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """The possible values of each variable in the Compose file. The seed chooses one value per variable."""
     data: dict[str, Folders] = {}
     """The data folders of each Compose service, in the same format as a container's `data` key."""
+    installed: bool | None = None
+    """With true, the files of the first start reach the disk before the first fault, as in a system that was
+    installed some time ago. By default, this holds for seven seeds in eight with `chaos`, and never without."""
     networks: dict[str, ScenarioNetwork] = {}
     """The networks that exist before the timeline starts."""
     containers: dict[str, ScenarioContainer] = {}
@@ -367,6 +370,11 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     exception. The default is false under the common recipe of `chaos`, and true otherwise."""
     may_stay_down: Allowance = False
     """The containers or services that need not be up and healthy after the faults. True exempts them all."""
+    accept: tuple[str, ...] = ()
+    """The ids of known failures, which do not fail a run. The option `--accept` adds to them."""
+    spare: tuple[str, ...] = ()
+    """The crash points that sweeps leave out, such as `after create /data/pid`, and the ids of the random
+    faults that do not happen. Shoal adds to them when it plays a seed again after an accepted failure."""
     settings: dict[str, str] = {}
     """Settings that apply to every node. Write each value as a string, as in `{lease_s: "3"}`. `python -m
     shoal.node --help` lists them."""

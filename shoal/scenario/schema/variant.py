@@ -48,6 +48,8 @@ class ScenarioWithChangedFaults(Scenario, frozen=True, kw_only=True):
     """The nodes and containers that `chaos` names."""
     choices: tuple[str, ...] = ()
     """Sentences on what else the seed has chosen, for the summary."""
+    undrawn: tuple[str, ...] = ()
+    """Sentences on the faults that a `data` key calls for, and that `chaos` cannot draw."""
     is_fork: bool = False
     cut_short: tuple[str, ...] = ()
     """The ids of the faults that a fork heals early."""

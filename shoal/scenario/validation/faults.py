@@ -87,9 +87,9 @@ def _chaos_disk_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Ke
     if chaos.disk and "power-failure" not in kinds:
         yield (
             (*key, "disk"),
-            "this entry draws no power failure: allow that kind, and name real containers that have `data`",
+            "this entry draws no power failure: allow that kind, and name containers that have `data`",
         )
-    if chaos.nodes and "crash-point" in kinds:
+    if chaos.nodes and "crash-point" in chaos.kinds:
         yield (*key, "do"), "only a container has crash points: write containers for crash-point"
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum
@@ -38,7 +39,7 @@ class EngineFeature(Enum):
     FILES = "`files` for another image than `python`"
     CAPABILITIES = "`cap_add`"
     DAMAGE = "`damage`"
-    CRASHES = "`kill` with `point`, `power` or `disk`"
+    CRASHES = "a `kill` step with `point`, `power` or `disk`"
     STORE_MEMBERS = "`store-member-lost`"
     CLOCKS = "`clock-skew` for real programs"
     LOCAL = "`exec` with `local`"
@@ -100,7 +101,7 @@ def needs(scenario: Scenario) -> Iterator[EngineRequirement]:
             yield EngineRequirement(
                 EngineFeature.DAMAGE, key, "only the data folders of real programs can be damaged"
             )
-        if isinstance(step, model.KillStep) and (step.point or step.power or step.disk != "strict"):
+        if isinstance(step, model.KillStep) and _needs_real_disk(step):
             yield EngineRequirement(
                 EngineFeature.CRASHES,
                 key,
@@ -126,6 +127,15 @@ def needs(scenario: Scenario) -> Iterator[EngineRequirement]:
             map(_needs_real_container, container_specs_for_targets(scenario, nodes, containers))
         ):
             yield EngineRequirement(EngineFeature.CLOCKS, key, "real programs keep the clock of this machine")
+
+
+def _needs_real_disk(step: model.KillStep) -> bool:
+    """Return whether a kill must see every disk call. The simulator misses those of most C libraries.
+
+    A kill of the common recipe makes do with the calls that it sees, also in a shrunk scenario.
+    """
+    is_drawn = step.optional and step.id.startswith(DRAWN_ID_PREFIX)
+    return step.disk != "strict" or (bool(step.point or step.power) and not is_drawn)
 
 
 def unmet_engine_requirements(scenario: Scenario, engine: EngineName) -> list[EngineRequirement]:

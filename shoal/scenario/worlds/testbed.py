@@ -92,6 +92,10 @@ class PowerFailureDataLoss:
     """Returns whether it is known to have lost something that the ext4 model keeps."""
     undone_calls: Callable[[], str] = lambda: ""
     """Returns the calls that it is known to have undone, such as "the rename of a to b in /data"."""
+    lost_paths: Callable[[], Sequence[str]] = lambda: ()
+    """Returns the first paths in the container that are known to have lost a change."""
+    obstacle: str = ""
+    """A sentence on why the engine has only killed the container; "" if it has cut the power."""
 
 
 class ArmedCrashPoint(Protocol):
@@ -218,6 +222,9 @@ class HostController(Protocol):
         Raises Unsupported if that is not possible, and NodeError if the container's node cannot be reached.
         """
 
+    def write_back_data_folders(self) -> None:
+        """Make all changes in the hosts' data folders durable, as sync(2) does. Raises Unsupported."""
+
     def data_losses(self, node: str, model: DiskModel = "strict") -> Mapping[str, PowerFailureDataLoss]:
         """Return the unsynced data that each container lost in the kill of ``node`` that just happened."""
 
@@ -286,6 +293,9 @@ class Testbed(HostController, Protocol):
 
     async def take_swarm_snapshot(self) -> SwarmSnapshot:
         """Return the state of the whole swarm at this moment."""
+
+    def count_own_exits(self) -> int:
+        """Return how often programs have exited without being stopped. This asks no node, and is cheap."""
 
     def load(self) -> float:
         """Return the machine's load, as runnable threads per CPU core. On virtual time, it is always 0."""

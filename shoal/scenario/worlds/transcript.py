@@ -143,6 +143,8 @@ class ContainerOutputCollector:
         self._size = 0
         self._has_too_many = False
         self.contacts = ContactCollector()
+        self.own_exits = 0
+        """How often programs have exited without being stopped."""
 
     def record_event(self, node: str, event: OutputEvent) -> None:
         """Process the next output or lifecycle event of a container on ``node``."""
@@ -312,8 +314,10 @@ class ContainerOutputCollector:
             is_panic=bool(panic),
             was_healthy=log.was_healthy_in_this_run,
             wrote_stderr_last=bool(last_lines) and not log.wrote_stdout_last,
+            error_report=last_error.report_around(message, last_lines),
             last_line=last_lines[-1][1][: last_error.LENGTH_MAX] if last_lines else "",
         )
+        self.own_exits += not end.is_stopped
         if len(log.exits) < EXITS_MAX:
             log.exits.append(end)
         log.last_lines.clear()

@@ -6,6 +6,8 @@ until an event or the deadline. The response carries the new time, received data
 
 from __future__ import annotations
 
+from shoal.simulator.kernel.crash_points import DataFolderWatch
+from dataclasses import field
 import asyncio
 import errno
 import marshal
@@ -40,6 +42,10 @@ EAI_NONAME, EAI_AGAIN = -2, -3
 """Error codes of getaddrinfo(3)."""
 
 
+def _decode_path(path: str) -> str:
+    return os.fsdecode(path.encode("latin-1"))
+
+
 class _Livelock(Exception):
     """A program keeps making calls or printing while virtual time stands still."""
 
@@ -58,10 +64,12 @@ class SyscallServer:
     _inodes: VirtualInodeTable
     _disk_fault: Callable[[], DiskFault] = lambda: HEALTHY
     _goes_on: Callable[[Literal["line", "write"]], bool] = lambda _: True
+    _data_folders: DataFolderWatch = field(default_factory=DataFolderWatch)
 
     def __post_init__(self) -> None:
         self.aborted = ""
         """Why the program was aborted; "" if it exited normally or was stopped."""
+        self._has_passed_crash_point = False
         self._sleeper = InterruptibleSleeper(self._process.clock)
         self._channels = IoChannelTable(self._sleeper.wake)
         self._signals: list[int] = []
@@ -78,6 +86,7 @@ class SyscallServer:
             calls.Resized: self._record_file_resize,
             calls.Unlinked: self._file_call_handler(container_files.record_unlink),
             calls.SyncsItself: self._file_call_handler(container_files.mark_always_synced),
+            calls.Opened: lambda call: self._data_folders.record_opened_file(_decode_path(call.name)),
             calls.Inode: lambda call: self._inodes.virtual_inode_for(call.number),
             calls.WritesRefused: lambda call: self._disk_fault().count_affected_calls(call.count),
             calls.Resolve: lambda call: self._start_dns_lookup(call, resolve_host_name, call.name),
@@ -123,7 +132,10 @@ class SyscallServer:
                 message = calls.decode(view[:size])
             except msgspec.DecodeError as error:
                 return self._abort_program(f"the program sent the simulation an invalid message: {error}")
-            for earlier in message.earlier:
+            queued = message.earlier
+            if self._has_passed_crash_point:
+                queued = await self._stop_after_crash_point(queued)
+            for earlier in queued:
                 self._execute_call(earlier)  # queued calls get no response
             call, number, result = message.call, 0, None
             if type(call) is calls.Exit:
@@ -138,13 +150,12 @@ class SyscallServer:
             elif type(call) is calls.Step:
                 if not self._goes_on(call.moment):
                     await asyncio.Event().wait()  # until it is killed
-            elif type(call) is calls.Synced and self._disk_fault().error == errno.EIO:
-                self._disk_fault().count_affected_calls()
-                number = self._disk_fault().error
+            elif type(call) is calls.DiskCall:
+                paths = list(map(_decode_path, call.paths))
+                self._has_passed_crash_point = await self._data_folders.before_call(call.call, paths)
+            elif type(call) is calls.Synced:
+                number = await self._sync(call)
             else:
-                if type(call) is calls.Synced and (delay_s := self._disk_fault().delay_s):
-                    self._disk_fault().count_affected_calls(is_delay=True)
-                    await clock.sleep(delay_s)
                 number, result = self._execute_call(call)
             now = clock.now()
             try:
@@ -169,6 +180,35 @@ class SyscallServer:
                 )
             except ConnectionError:
                 continue  # it has exited; the next recv reports that
+
+    async def _sync(self, call: calls.Synced) -> int:
+        """Sync a path, unless a fault or a crash point prevents it. Return 0, or the errno."""
+        if self._disk_fault().error == errno.EIO:
+            self._disk_fault().count_affected_calls()
+            return errno.EIO
+        if delay_s := self._disk_fault().delay_s:
+            self._disk_fault().count_affected_calls(is_delay=True)
+            await self._process.clock.sleep(delay_s)
+        crashes_afterwards = await self._data_folders.before_call("sync", [_decode_path(call.path)])
+        number, _ = self._execute_call(call)
+        if crashes_afterwards:
+            await self._data_folders.wait_while_crashed()
+        return number
+
+    async def _stop_after_crash_point(self, queued: list[calls.EarlierCall]) -> list[calls.EarlierCall]:
+        """Record what the program's last call did to its files, and hold back all else until the kill.
+
+        Return the calls that were held back, if the kill does not come.
+        """
+        held = []
+        for call in queued:
+            if isinstance(call, calls.Resized | calls.Synced | calls.Opened):
+                self._execute_call(call)
+            else:
+                held.append(call)
+        await self._data_folders.wait_while_crashed()
+        self._has_passed_crash_point = False
+        return held
 
     def _execute_call(self, call: AnyCall) -> tuple[int, object]:
         """Execute one simulated system call. Return (0, result) on success, or (errno, None) on failure."""
@@ -204,7 +244,7 @@ class SyscallServer:
     # -- calls ------------------------------------------------------------------------------------
 
     def _file_call_handler(self, act: Callable[[InMemoryFileSystem, str], None]) -> CallHandler:
-        return lambda call: act(self._process.userland.files, os.fsdecode(call.path.encode("latin-1")))
+        return lambda call: act(self._process.userland.files, _decode_path(call.path))
 
     def _record_file_resize(self, call: calls.Resized) -> None:
         inode = call.inode - calls.INODE_PADDING

@@ -12,6 +12,7 @@ import msgspec
 from msgspec import Meta
 
 from shoal.decoding import prepared
+from shoal.node.model import crash_points
 
 MESSAGE_BYTES_MAX = 1 << 18
 DATA_BYTES_MAX = 32_768
@@ -98,6 +99,19 @@ class Synced(Call, frozen=True, tag="synced"):
     """The program calls fsync(2) on a path, or sync(2) if the path is empty."""
 
     path: Path
+
+
+class DiskCall(Call, frozen=True, tag="disk_call"):
+    """Announces a change of a data folder. To crash the program there, the simulator does not respond."""
+
+    call: crash_points.Call
+    paths: Annotated[list[Path], Meta(min_length=1, max_length=2)]
+
+
+class Opened(Call, frozen=True, tag="opened"):
+    """Reports the last part of the path of a file that the program opens for writing."""
+
+    name: Name
 
 
 class Resized(Call, frozen=True, tag="resized"):
@@ -244,9 +258,9 @@ class Close(IoChannelSyscall, frozen=True, tag="close"):
 EarlierCall = (
     Nothing | Output | Handles | Synced | Resized | Unlinked | SyncsItself | Inode | Resolve | NameOf
     | OpenSocket | Bind | Listen | Accept | Connect | Send | SendTo | Receive | ReceiveFrom | Taken
-    | SocketError | Shutdown | LocalAddress | Close | WritesRefused
+    | SocketError | Shutdown | LocalAddress | Close | WritesRefused | Opened
 )  # fmt: skip
-AnyCall = EarlierCall | Wait | Step | Exit
+AnyCall = EarlierCall | Wait | Step | DiskCall | Exit
 
 
 class SyscallBatch(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, gc=False):

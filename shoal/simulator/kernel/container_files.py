@@ -9,6 +9,8 @@ The directories survive a crash of the simulated host, except for unsynced chang
 
 from __future__ import annotations
 
+from shoal.simulator.kernel.durability import UndoneChanges
+from urllib.parse import unquote
 import errno
 import os
 import random
@@ -98,17 +100,22 @@ class DirectoryBackedFiles(MutableMapping[str, bytes | DirectoryOrWhiteoutMarker
         """Treat all later writes as synced, for every file whose path starts with ``path``."""
         self._syncing.add(path)
 
-    def simulate_power_failure(self, rng: random.Random) -> None:
-        """Simulate a power failure: unsynced changes may be lost."""
+    def unsynced_files(self) -> list[str]:
+        """Return the paths of the files whose content a power failure could lose."""
+        paths = self.record.unsynced_files() if self.record else []
+        return [path for path in paths if not path.startswith(tuple(self._syncing))]
+
+    def simulate_power_failure(self, rng: random.Random) -> UndoneChanges:
+        """Simulate a power failure, and return the unsynced changes that it has lost."""
         if self.record is None:
-            return
+            return UndoneChanges()
         for path in sorted(self._syncing):
             parent, name = os.path.split(path)
             with suppress(OSError), self._open_in_root(parent, os.O_RDONLY | os.O_DIRECTORY) as directory:
                 for sibling in sorted(os.listdir(directory)):
                     if sibling.startswith(name):
                         self.record.record_sync(f"{parent}/{sibling}")
-        self.record.simulate_power_failure(rng)
+        return self.record.simulate_power_failure(rng)
 
     def __getitem__(self, path: str) -> bytes | DirectoryOrWhiteoutMarker:
         """Return the content of a file that the container has changed.
@@ -296,14 +303,29 @@ class ContainerDirectoryManager:
         if (changes := self._known.pop(name, None)) is not None:
             shutil.rmtree(changes.folder)
 
-    def simulate_power_failure(self, rng: random.Random) -> None:
-        """Simulate a power failure of the host: delete tmpfs mounts, and lose unsynced changes at random."""
+    def volume(self, name: str) -> DirectoryBackedFiles:
+        """Return the files of a volume that has been moved to its directory."""
+        return self._known[f"volumes/{quote(name, '')}"]
+
+    def write_back(self) -> None:
+        """Make the changes of all containers and volumes durable."""
+        for changes in self._known.values():
+            if changes.record is not None:
+                changes.record.record_full_sync()
+
+    def simulate_power_failure(self, rng: random.Random) -> dict[str, UndoneChanges]:
+        """Simulate a power failure of the host: delete tmpfs mounts, and lose unsynced changes at random.
+
+        Return what was lost, by the name of each volume and the id of each container.
+        """
+        undone = {}
         for name, changes in sorted(self._known.items()):
             if name.startswith("tmpfs/"):
                 self.remove(name)
             else:
-                changes.simulate_power_failure(rng)
+                undone[unquote(name.partition("/")[2])] = changes.simulate_power_failure(rng)
         self._sizes.clear()
+        return undone
 
 
 def file_system_from_real_path(source: Path) -> InMemoryFileSystem:

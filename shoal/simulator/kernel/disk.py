@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from shoal.simulator.kernel.crash_points import DataFolderWatch
+from shoal.simulator.kernel.durability import UndoneChanges
+from shoal.simulator.kernel.container_files import DirectoryBackedFiles
+from shoal.node.model.mount import DATA_LABEL
 import random
 import tempfile
 from collections.abc import Callable, Sequence
@@ -63,6 +67,36 @@ class SimulatedDisk:
         """The active faults, as an ordered set."""
         self.inodes = VirtualInodeTable()
         self._private = RootOnlyFileCopier()
+        self._watches: dict[str, DataFolderWatch] = {}
+        self.last_losses: dict[str, dict[str, UndoneChanges]] = {}
+        """What the host's last power failure has undone, by container and data folder."""
+
+    def watch_of(self, container: str) -> DataFolderWatch:
+        """Return the watch on the data folders of the container with this name."""
+        return self._watches.setdefault(container, DataFolderWatch())
+
+    def watch_data_folders(self, container: ContainerRecord) -> DataFolderWatch:
+        """Return the watch for a Python program that starts in a container."""
+        if DATA_LABEL not in container.spec.labels:
+            self._watches.pop(container.name, None)  # that of an earlier container with this name
+            return DataFolderWatch()
+        watch, paths = self.watch_of(container.name), container.spec.labels[DATA_LABEL].split(":")
+        watch.volumes = {
+            mount.destination: mount.name
+            for mount in container.mounts
+            if mount.type == "volume" and mount.destination in paths
+        }
+        return watch
+
+    def volume(self, name: str) -> DirectoryBackedFiles:
+        """Return the files of a volume that a Python program has used."""
+        assert self._folders is not None, "the program's start has made the folders"
+        return self._folders.volume(name)
+
+    def write_back(self) -> None:
+        """Make all changes durable, as the kernel does after some time."""
+        if self._folders is not None:
+            self._folders.write_back()
 
     def combined_fault_for(self, container: str) -> DiskFault:
         """Return the combination of the active faults that affect the container with this name."""
@@ -124,7 +158,12 @@ class SimulatedDisk:
     def simulate_power_failure(self, rng: random.Random) -> None:
         """Simulate a power failure of the host: unsynced data may be lost or torn."""
         if self._folders is not None:
-            self._folders.simulate_power_failure(rng)
+            by_volume = self._folders.simulate_power_failure(rng)
+            self.last_losses = {
+                container: {path: by_volume[volume] for path, volume in watch.volumes.items()}
+                for container, watch in self._watches.items()
+                if watch.volumes
+            }
 
     def close(self) -> None:
         """Delete all files, at the end of the simulation."""

@@ -7,10 +7,10 @@ is chosen at random, by the rules in node/model/torn_files.py and changed_names.
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from shoal.node.model.changed_names import UnsyncedDirectoryChanges
+from shoal.node.model.changed_names import UnsyncedDirectoryChanges, describe_changed_names
 from shoal.node.model.torn_files import (
     BLOCK_BYTES,
     FileSizesSinceSync,
@@ -33,6 +33,31 @@ class FileTree:
 
     names: Mapping[Entry, int]
     contents: Mapping[int, Content]
+
+    def entries(self) -> Iterator[tuple[str, int, Content]]:
+        """Yield (path, inode, content) for each file and directory, parents first."""
+        return _reachable_paths(self.names, self.contents)
+
+
+@dataclass(frozen=True, slots=True)
+class UndoneChanges:
+    """What a power failure has undone in a folder. Paths are relative to the folder."""
+
+    paths: Sequence[str] = ()
+    calls: Sequence[str] = ()
+    """Phrases such as "the rename of a to b"."""
+
+
+def find_undone_changes(now: FileTree, left: Sequence[tuple[str, int, Content]]) -> UndoneChanges:
+    """Compare the files at a power failure with what ``files_after_power_failure`` has left of them."""
+    present = {path[1:]: inode for path, inode, _ in now.entries()}
+    surviving = {path[1:]: inode for path, inode, _ in left}
+    paths = sorted({path for path, _ in present.items() ^ surviving.items()})
+    calls = describe_changed_names(
+        {path: surviving.get(path, 0) for path in paths}, {path: present.get(path, 0) for path in paths}
+    )
+    torn = [path[1:] for path, inode, content in left if now.contents.get(inode, content) != content]
+    return UndoneChanges([*paths, *torn], [*calls, *(f"a write to {path}" for path in torn)])
 
 
 def files_after_power_failure(

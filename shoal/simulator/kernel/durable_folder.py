@@ -20,6 +20,8 @@ from shoal.simulator.kernel.durability import (
     FileTree,
     apply_directory_entry_changes,
     files_after_power_failure,
+    find_undone_changes,
+    UndoneChanges,
 )
 from shoal.simulator.kernel.fd_in_root import ChrootedFileDescriptor
 
@@ -157,7 +159,16 @@ class FolderSyncTracker:
         self._contents = {inside: content for inside, content in self._contents.items() if inside in named}
         self._statuses = {inside: status for inside, status in self._statuses.items() if inside in named}
 
-    def simulate_power_failure(self, rng: random.Random) -> None:
+    def unsynced_files(self) -> list[str]:
+        """Return the paths of the files whose content differs from that of their last sync."""
+        now, _ = self._read_tree()
+        return [
+            path
+            for path, inode, content in now.entries()
+            if isinstance(content, bytes) and content != self._contents.get(inode, b"")
+        ]
+
+    def simulate_power_failure(self, rng: random.Random) -> UndoneChanges:
         """Simulate a power failure by undoing a random part of the unsynced changes in the directory.
 
         Everything that remains then counts as synced.
@@ -176,6 +187,7 @@ class FolderSyncTracker:
             is_old = inode not in statuses or now.contents.get(inode) != content == self._contents.get(inode)
             _restore_metadata(self._real_path(path), (self._statuses if is_old else statuses)[inode])
         self.record_full_sync()
+        return find_undone_changes(now, left)
 
     def _real_path(self, path: str) -> Path:
         return self._folder / path.strip("/")

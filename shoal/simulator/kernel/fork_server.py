@@ -66,6 +66,7 @@ class StartPythonRequest(msgspec.Struct, frozen=True, kw_only=True):
     is_terminal: bool = False
     """Whether its standard streams are a terminal (`docker run -t`)."""
     disk_error: int = 0
+    data_folders: Sequence[str] = ()
     is_stepped: bool = False
     """Whether the program makes the call Step after each line of stdout and each rename."""
     bytecode: Mapping[str, str] = {}

@@ -124,6 +124,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
             self._containers[files], files, server, self._clock.wall
         )
         disk_fault = partial(self._disk.combined_fault_for, self._containers[files].name)
+        watch = self._disk.watch_data_folders(self._containers[files])
         description = StartPythonRequest(
             arguments=process.arguments[1:],
             environment=dict(process.environment),
@@ -135,8 +136,10 @@ class VirtualTimeRuntime(SimulatedRuntime):
             jail={"root": root, "hostname": process.userland.hostname, "mounts": bind_mounts},
             is_terminal=process.tty,
             disk_error=disk_fault().error,
+            data_folders=list(watch.volumes),
         )
-        program = SyscallServer(process, server.start(description, TIMEOUT_S), self._disk.inodes, disk_fault)
+        running = server.start(description, TIMEOUT_S)
+        program = SyscallServer(process, running, self._disk.inodes, disk_fault, _data_folders=watch)
         code = await program.serve_until_exit()
         if program.aborted and not _is_started_by_docker_exec(
             process

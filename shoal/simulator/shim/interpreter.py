@@ -16,7 +16,7 @@ import types
 from typing import Any
 
 from . import bytecode, preloading
-from .files import file_locks, file_times, special_files
+from .files import crash_points, file_locks, file_times, special_files
 from .link import full_disk, simulation
 from .link.simulation import Clock
 from .network import names
@@ -49,6 +49,7 @@ def run_user_program(description: dict[str, Any], connection: int) -> None:
         is_terminal=description["is_terminal"], is_stepped=description["is_stepped"]
     )
     simulation.connection = connection
+    crash_points.watch_data_folders(description["data_folders"])
     faulthandler.register(signal.SIGUSR2, file=2, all_threads=True)  # dumps a hung program's stacks
     faulthandler.enable(file=2)
     signals.report_default_sigint_handler()

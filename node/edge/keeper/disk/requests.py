@@ -114,9 +114,9 @@ def _start_sync_relay(volumes: Path) -> int:
             why = taken if error.errno == errno.EBUSY else error.strerror
             raise OSError(f"`data` needs a seccomp listener to see sync(2), and gets none: {why}") from None
         try:
-            return _fork_process(
-                lambda: sync_relay.relay_sync_calls(listener, volumes), listener, lock.fileno()
-            )
+            with sync_relay.listen_for_requests(volumes.parent) as requests:
+                kept = listener, requests.fileno(), lock.fileno()
+                return _fork_process(lambda: sync_relay.relay_sync_calls(listener, requests, volumes), *kept)
         finally:
             os.close(listener)
 

@@ -30,7 +30,8 @@ RELAY_LOCK = "sync-relay"
 """The file in a node's directory that its sync relay locks."""
 PROCESS_NAME = "shoal-disk"
 """What /proc/PID/comm has for the servers and the relay."""
-PATHS_MAX, PATH_LENGTH_MAX, LOSSES_MAX = 5, 200, 100
+PATHS_MAX, PATH_LENGTH_MAX, LOSSES_MAX = 30, 200, 100
+CALLS_MAX = 5
 
 _STATUS, _LOSSES = "status", "losses.json"
 _COUNTERS = struct.Struct("=6Q")
@@ -98,7 +99,7 @@ class FuseVolumeStatusWriter:
         """
         losses = dict(list(_read_lost_changes(self.directory).items())[1 - LOSSES_MAX :])
         first_paths = [path[:PATH_LENGTH_MAX] for path in lost.paths[:PATHS_MAX]]
-        undone = [call[: 2 * PATH_LENGTH_MAX] for call in lost.undone[:PATHS_MAX]]
+        undone = [call[: 2 * PATH_LENGTH_MAX] for call in lost.undone[:CALLS_MAX]]
         losses[str(self.counters[_MOUNTS])] = lost._replace(paths=first_paths, undone=undone)
         for name in (POWER_CUT, _LOSSES):
             with contextlib.suppress(FileNotFoundError):

@@ -11,6 +11,9 @@ queues behind another sync. A power failure waits for it (shoal/cluster/live/nod
 
 from __future__ import annotations
 
+import socket
+from contextlib import contextmanager, suppress
+from collections.abc import Iterator
 import errno
 import os
 import queue
@@ -27,10 +30,39 @@ NEXT_MAPPABLE = b".shoal-mappable-after-"
 """Looking up this prefix plus an inode number gives the relay the next file that may be memory-mapped."""
 THREADS = 16
 """How many calls are handled at once. A slow disk delays each."""
+_REQUESTS = "sync-requests"
+"""The Unix socket in a node's directory. Each connection asks for a sync of all volumes."""
 
 
-def relay_sync_calls(listener: int, volumes: Path) -> None:
-    """Serve the sync calls that arrive on the seccomp ``listener``, forever. A failure ends the process."""
+@contextmanager
+def _short_socket_path(node: Path) -> Iterator[str]:
+    directory = os.open(node, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        yield f"/proc/self/fd/{directory}/{_REQUESTS}"
+    finally:
+        os.close(directory)
+
+
+def listen_for_requests(node: Path) -> socket.socket:
+    """Create the socket for ``request_sync`` in a node's directory. Raises OSError."""
+    (node / _REQUESTS).unlink(missing_ok=True)
+    with _short_socket_path(node) as path:
+        requests = socket.create_server(path, family=socket.AF_UNIX)
+    (node / _REQUESTS).chmod(0o600)
+    return requests
+
+
+def request_sync(node: Path, timeout_s: float) -> None:
+    """Have the relay of a node sync all volumes, from outside its containers. Raises OSError."""
+    with socket.socket(socket.AF_UNIX) as connection, _short_socket_path(node) as path:
+        connection.settimeout(timeout_s)
+        connection.connect(path)
+        if not connection.recv(1):
+            raise OSError("the sync relay has ended")
+
+
+def relay_sync_calls(listener: int, requests: socket.socket, volumes: Path) -> None:
+    """Serve the sync calls of the seccomp ``listener``, and ``requests``, forever. A failure ends the process."""
 
     waiting: queue.SimpleQueue[held_syncs.BlockedSyncCall] = (
         queue.SimpleQueue()
@@ -46,6 +78,13 @@ def relay_sync_calls(listener: int, volumes: Path) -> None:
         call = waiting.get()
         held_syncs.release(listener, call, _sync_volumes(volumes, call))
 
+    def answer_request() -> None:
+        connection, _ = requests.accept()
+        with connection, suppress(ConnectionError):  # the client has stopped waiting
+            _sync_volumes(volumes, None)
+            connection.send(b".")
+
+    threading.Thread(target=_repeat_forever, args=(answer_request,)).start()
     for _ in range(THREADS):
         threading.Thread(target=_repeat_forever, args=(answer,)).start()
     _repeat_forever(receive)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
+from ....model.changed_names import describe_changed_names
 from .inodes import Inode, VolumeInodeManager
 from .undo_log import UndoLog
 
@@ -22,7 +23,7 @@ def describe_undone_calls(inodes: VolumeInodeManager, log: UndoLog, found: dict[
         if path := inodes.relative_path_of(found[directory], name):
             inode = inodes.find(found[directory], name)
             before[path], now[path] = number, inode.number if inode else 0
-    calls = sorted(_changes_of_names(before, now), reverse=True)
+    calls = sorted(describe_changed_names(before, now), reverse=True)
     for number, left in log.files.items():
         inodes.close_oldest_descriptors()
         if path := inodes.relative_path_of(found[number]):
@@ -32,18 +33,3 @@ def describe_undone_calls(inodes: VolumeInodeManager, log: UndoLog, found: dict[
     return calls + [f"the chmod or chown of {path}" for path in owned if path]
 
 
-def _changes_of_names(before: dict[str, int], now: dict[str, int]) -> Iterator[str]:
-    """Describe how the inodes of paths have changed. The inode 0 means that the path does not exist."""
-    old_paths, named = {number: path for path, number in before.items()}, set(now.values())
-    for path, number in now.items():
-        if number == before[path]:
-            continue
-        if not number:
-            if before[path] not in named:
-                yield f"the removal of {path}"
-        elif number in old_paths:
-            yield f"the rename of {old_paths[number]} to {path}"
-        elif before[path] and before[path] not in named:
-            yield f"the replacement of {path}"
-        else:
-            yield f"the creation of {path}"

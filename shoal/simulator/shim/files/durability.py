@@ -17,10 +17,10 @@ from typing import Any
 
 from ....linux import syscalls
 from ..link import simulation
-from ..link.simulation import queue_syscall
+from ..link.simulation import encode_path, queue_syscall
 from ..threads.scheduler import count_busy_poll
 from ..virtual_fds.descriptors import fd_of, fd_table, os_error
-from . import file_locks, file_times, file_writes
+from . import crash_points, file_locks, file_times, file_writes
 from .file_times import ModifiedPaths, absolute_path
 
 SYNCED_WRITES = os.O_SYNC | os.O_DSYNC
@@ -34,11 +34,6 @@ _written: dict[str, None] = {}
 """The paths of those files that have been written since the last report to the simulation."""
 _nameless: dict[int, None] = {}
 """The inodes of the files that were synced while they had no name (O_TMPFILE)."""
-
-
-def encode_path(path: str) -> str:
-    """Encode a path for a JSON message to the simulator, as Latin-1, since its bytes need not be UTF-8."""
-    return os.fsencode(path).decode("latin-1")
 
 
 def _remember_inode(table: dict[int, None], inode: int) -> None:
@@ -146,6 +141,7 @@ def _report_truncation(before: os.stat_result | None, fd: int) -> None:
 
 def _os_open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
     """Replace os.open, tracking O_TRUNC, O_SYNC and files opened for writing."""
+    crash_points.before_open(path, flags, dir_fd)
     before = file_writes.stat_if_regular(path, dir_fd) if flags & os.O_TRUNC else None
     fd = posix.open(path, flags, mode, dir_fd=dir_fd)
     _report_truncation(before, fd)

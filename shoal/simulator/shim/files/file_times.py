@@ -52,6 +52,8 @@ class ModifiedPaths:
     """Whether `written` may be out of date."""
     on_write: Callable[[str, os.stat_result], None] = staticmethod(lambda path, found: None)
     """Called for each file whose content has changed."""
+    on_open: Callable[[str], None] = staticmethod(lambda path: None)
+    """Called for each file that is opened for writing, or gets a new name."""
 
 
 _change_times: dict[tuple[int, int], tuple[int, int]] = {}
@@ -191,6 +193,7 @@ def record_directory_entry_change(path: str) -> None:
 
 def record_open_for_writing(path: str) -> None:
     """Note that an absolute path is being opened for writing, so that it gets a virtual mtime later."""
+    ModifiedPaths.on_open(path)
     _mark_path_modified(ModifiedPaths.written, path)
     record_directory_entry_change(path)
 

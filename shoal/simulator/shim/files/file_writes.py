@@ -20,6 +20,7 @@ from typing import Any
 
 from ....linux import reserved_space
 from ..link import full_disk, simulation
+from . import crash_points
 from .file_status import PADDING
 from .file_times import ModifiedPaths
 
@@ -71,6 +72,7 @@ def _wrap_write_call(call: Callable[..., Any], limit: Callable[..., int]) -> Cal
             file = _FileIO.fileno(file)
         if (status := stat_if_regular(file)) is None:
             return call(*arguments, **named)
+        crash_points.before_change("truncate" if limit is _no_size_limit else "write", file)
         if full_disk.error_number:
             most = limit(file, *arguments[1:]) if full_disk.error_number == errno.ENOSPC else 0
             result = full_disk.call_with_size_limit(lambda: call(*arguments, **named), most)

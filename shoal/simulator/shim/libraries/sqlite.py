@@ -143,7 +143,7 @@ def _wrap_vfs_delete(real: Any) -> Any:
             # Only synchronous=EXTRA syncs the directory now. Otherwise the journal could come back, and undo
             # a commit. Make the unlink durable, so that programs with SQLite's defaults do not fail on that.
             _synced.remove(path)
-            simulation.send_syscall_and_wait("unlinked", durability.encode_path(path))
+            simulation.send_syscall_and_wait("unlinked", simulation.encode_path(path))
         if code == OK and syncs_directory:
             return _sync_path(os.path.dirname(path), DIRECTORY_SYNC_ERROR)
         return code

@@ -87,6 +87,11 @@ def encode_base64(data: bytes) -> str:
     return binascii.b2a_base64(data, newline=False).decode()
 
 
+def encode_path(path: str) -> str:
+    """Encode a path for a JSON message to the simulator, as Latin-1, since its bytes need not be UTF-8."""
+    return os.fsencode(path).decode("latin-1")
+
+
 def queue_syscall(call: str, size: int = 0) -> None:
     """Queue a JSON-encoded system call that needs no response, to go out with the next blocking call.
 
