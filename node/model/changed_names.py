@@ -36,9 +36,8 @@ the entries in sorted order, so the outcome depends only on the changes and the 
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 import random
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Generic, TypeVar
 
 Entry = TypeVar("Entry", bound=tuple[int, bytes | str])

@@ -21,6 +21,7 @@ from shoal.report.summary import format_timed_event
 from shoal.scenario.play.prompt import HELP, DebugPrompt
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Unsupported
+from shoal.search.detours import with_detour
 from shoal.simulator.kernel.fork_server import enable_debugger
 from shoal.simulator.play import play
 from shoal.simulator.testbed import SimulatedTestbed
@@ -37,6 +38,8 @@ def run_to_debug_prompt(engine: Engine, scenario: Scenario, seed: int, stop_s: f
 
     The run pauses after ``stop_s`` virtual seconds. If ``stop_s`` is None, it pauses at the first failure.
     """
+    if scenario.accept:
+        scenario = with_detour(scenario, engine.play_scenario(scenario, seed, None).detour)
     if not engine.choice.is_guest:
         return debug_in_simulator(engine.scenario_for_seed(scenario, seed), seed, stop_s)
     from shoal.engines.guest import GuestKernelEngine  # slow to import

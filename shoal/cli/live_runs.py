@@ -30,6 +30,7 @@ from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import INTERRUPTED, Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.validation.data_folders import has_data_folders
+from shoal.search.detours import play_past_accepted_failures, with_detour
 from shoal.search.seeds import SeedSearch
 
 if TYPE_CHECKING:
@@ -52,6 +53,7 @@ class LiveScenarioRunner:
     python: str
     allows_local: bool
     local_images: bool
+    accepted_ids: Sequence[str] = ()
     _assignments: Sequence[str] = ()
     _search: SeedSearch[Result] | None = None
     _runs: VerdictTally[Result] = field(default_factory=VerdictTally)
@@ -66,7 +68,7 @@ class LiveScenarioRunner:
         if self.request is None:
             self._play_seed(self.seed, shows_events=not self.writer.as_json)
         else:
-            self._search = self.request.new_search()
+            self._search = self.request.new_search(self.scenario.accept)
             runs = self._play_seeds(self.request.seeds)
             search_for_failures(self._search, runs, self._replay_command, err=self.writer.as_json)
 
@@ -79,7 +81,7 @@ class LiveScenarioRunner:
             result = self._runs.worst_run
         if is_interrupted:
             result = result.with_further_outcome(RUN_IS_COMPLETE.judged(INTERRUPTED))
-        as_played = generate_scenario_for_seed(self.scenario, result.seed)
+        as_played = generate_scenario_for_seed(with_detour(self.scenario, result.detour), result.seed)
         return scenario_report(as_played, result, self._replay_command, self._recording, self._search)
 
     def _play_seeds(self, seeds: Sequence[int]) -> Generator[Result, None, None]:
@@ -128,15 +130,21 @@ class LiveScenarioRunner:
             from shoal.trial.live.saved_findings import play_finding  # other scenarios start without it
 
             player = play_finding
-        result = player(
-            self.scenario,
-            self.cluster,
-            emit=emit,
-            progress=starting.show_ready_count,
-            log=log,
-            allow_local=self.allows_local,
-            local_images=self.local_images,
-        )
+
+        def play_once(scenario: Scenario) -> Result:
+            if scenario is not self.scenario:
+                log(f"Seed {seed} has met an accepted failure: playing it again without that fault")
+            return player(
+                scenario,
+                self.cluster,
+                emit=emit,
+                progress=starting.show_ready_count,
+                log=log,
+                allow_local=self.allows_local,
+                local_images=self.local_images,
+            )
+
+        result = play_past_accepted_failures(play_once, self.scenario)
         count(result)
         return result
 
@@ -145,6 +153,8 @@ class LiveScenarioRunner:
         seed = str(result.seed) if result.seed or depends_on_seed(self.scenario) else ""
         given = {"--name": self.cluster, "--seed": seed, "--python": self.python}
         words = [word for option, value in given.items() if value for word in (option, value)]
+        for accepted in self.accepted_ids:
+            words += ["--accept", accepted]
         if self.allows_local:
             words.append("--allow-local")
         if not self.local_images:

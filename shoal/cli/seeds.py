@@ -17,6 +17,7 @@ from shoal.cli.seed_ranges import SEEDS_MAX, is_seed_count, parse_seeds
 from shoal.cli.terminal import StatusLine, print_stderr_line
 
 if TYPE_CHECKING:
+    from shoal.scenario.schema.model import Scenario
     from shoal.search.runs import RunT
     from shoal.search.seeds import SearchOptions, SeedSearch
 
@@ -53,11 +54,13 @@ class SeedSearchRequest:
     is_endless: bool = False
     """Whether only a time budget limits the search, and no number of seeds."""
 
-    def new_search(self) -> SeedSearch[Any]:
+    def new_search(self, accepted_ids: Sequence[str] = ()) -> SeedSearch[Any]:
         """Return the statistics of this search before its first run."""
         from shoal.search.seeds import SeedSearch
 
-        return SeedSearch(None if self.is_endless else len(self.seeds), self.options)
+        search = SeedSearch[Any](None if self.is_endless else len(self.seeds), self.options)
+        search.accepted.ids = accepted_ids
+        return search
 
 
 def search_for_failures(
@@ -93,6 +96,26 @@ def add_seed_search_options(command: Callable[..., int]) -> Callable[..., int]:
         help="Continue after a seed fails, and group the seeds that fail in the same way.",
     )
     return seeds(budget(keep_going(command)))
+
+
+accept_option = click.option(
+    "--accept",
+    multiple=True,
+    metavar="ID",
+    help="Search past the known failure with this id. Can be repeated.",
+)
+
+
+def with_accepted_ids(scenario: Scenario, ids: Sequence[str]) -> Scenario:
+    """Add the values of --accept to a scenario. Raises BadParameter."""
+    from msgspec.structs import replace
+
+    from shoal.scenario.validation.problems import acceptance_problems
+
+    scenario = replace(scenario, accept=tuple(dict.fromkeys((*scenario.accept, *ids))))
+    for _, message in acceptance_problems(scenario):
+        raise click.BadParameter(message, param_hint="--accept")
+    return scenario
 
 
 def seed_search_from_options(options: Mapping[str, Any], option: str = "--seeds") -> SeedSearchRequest | None:

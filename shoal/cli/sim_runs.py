@@ -32,6 +32,7 @@ from shoal.scenario.results.result import INTERRUPTED, Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of
 from shoal.scenario.validation.needs import stubbed_images
+from shoal.search.detours import with_detour
 from shoal.search.seeds import SeedSearch, describe_failed_seed
 
 if TYPE_CHECKING:
@@ -62,6 +63,7 @@ class SimulationRunner:
     def run(self) -> None:
         """Play, replay, shrink and record. Raises Unsupported, ConfigError, NodeError."""
         engine, scenario, has_pages = self.engine, self.scenario, self.writer.needs_recording
+        engine.on_long_seed = self._show_progress
         if self.request is None:
             emit = None if self.writer.as_json else _print_event
             result = engine.play_scenario(scenario, self.options["seed"], emit)
@@ -70,6 +72,7 @@ class SimulationRunner:
                 print_stderr_line(describe_failed_seed(result))
         else:
             result = self._search_seeds(self.request)
+        scenario = with_detour(scenario, result.detour)
         self._played = _PlayedFile(engine.file, scenario, result)
         result = engine.explain_failure(scenario, result, has_pages=has_pages)
         self._played = self._played._replace(result=result)
@@ -85,6 +88,13 @@ class SimulationRunner:
             if self.writer.folder:
                 self._recording.copies = engine.copy_damaged_folders(*self._played[1:])
 
+    def _show_progress(self, seed: int) -> None:
+        progress = self.engine.board.progress_of(seed)
+        text = f"seed {seed} is at {progress}" if progress else f"seed {seed} is starting the system"
+        if self._search and self._search.run_count:
+            text = f"{self._search.runs}; {text}"
+        self.engine.options.progress.status(text)
+
     def report(self, *, is_interrupted: bool) -> Report:
         """Return the report of the worst run so far."""
         engine, search = self.engine, self._search
@@ -93,6 +103,10 @@ class SimulationRunner:
             file, scenario, result = self._played
         elif search and search.run_count:
             result = search.runs.worst_run
+            scenario = with_detour(scenario, result.detour)
+            if self.request and (unfinished := self.request.seeds[search.run_count :]):
+                notes = _unfinished_run(engine, scenario, unfinished[0]).notes
+                result = replace(result, notes=(*result.notes, *notes))
         else:
             seed = self.request.seeds[0] if self.request else self.options["seed"]
             result = _unfinished_run(engine, scenario, seed)
@@ -112,7 +126,7 @@ class SimulationRunner:
         return report
 
     def _search_seeds(self, request: SeedSearchRequest) -> Result:
-        engine, search = self.engine, request.new_search()
+        engine, search = self.engine, request.new_search(self.scenario.accept)
         self._search = search
         with dask_executor(self.options["on"], insecure=self.options["insecure"]) as machines:
             runs = engine.play_seeds(self.scenario, request.seeds, machines)
@@ -131,7 +145,7 @@ class SimulationRunner:
             click.echo(f"\nNothing is shrunk, because {reason}.", err=True)
             return
         engine, say = self.engine, partial(click.echo, err=self.writer.as_json)
-        drawn = engine.scenario_for_seed(self.scenario, result.seed)
+        drawn = engine.scenario_for_seed(with_detour(self.scenario, result.detour), result.seed)
         found = engine.shrink_scenario(drawn, result)
         set_status_line("")
         if found is None:
@@ -223,11 +237,14 @@ def print_engine_choice(engine: Engine, scenario: Scenario) -> None:
 
 
 def _print_event(at: float, what: str) -> None:
+    set_status_line("")
     click.echo(format_timed_event(at, what))
 
 
 def _unfinished_run(engine: Engine, scenario: Scenario, seed: int) -> Result:
     world = guest_run.WORLD if engine.choice.is_guest else "simulated"
-    return Result(title=scenario.title, world=world, seed=seed).with_further_outcome(
-        RUN_IS_COMPLETE.judged(INTERRUPTED)
-    )
+    progress = engine.board.progress_of(seed)
+    note = f"seed {seed} was interrupted " + (f"at {progress}" if progress else "before its timeline began")
+    lasted_s = progress.at if progress else 0.0
+    result = Result(title=scenario.title, world=world, seed=seed, lasted_s=lasted_s, notes=(note,))
+    return result.with_further_outcome(RUN_IS_COMPLETE.judged(INTERRUPTED))

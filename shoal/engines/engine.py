@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import itertools
 import shlex
+import time
 from abc import ABC, abstractmethod
-from collections.abc import Generator, Mapping, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from concurrent.futures import Executor
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from shoal.advice.suggestions import suggested_command
 from shoal.guest.choice import EngineChoice
 from shoal.guest.progress import Progress
+from shoal.pools.seed_progress import SeedProgressBoard
 from shoal.report.data_folders import FolderCopy
 from shoal.scenario.faults.chaos import generate_scenario_for_seed
 from shoal.scenario.faults.fork import remove_faults_after_times
@@ -22,6 +26,8 @@ from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variant import FaultSelection
 from shoal.search.causes import with_cause_from_runs
+from shoal.search.detours import play_past_accepted_failures
+from shoal.search.first_start import with_control_on_installed_system
 
 if TYPE_CHECKING:
     from shoal.web.runs import RunRecording
@@ -35,6 +41,7 @@ class EngineOptions:
     python: Mapping[str, str] = field(default_factory=dict)
     """The node setting that the option --python adds: the interpreter's path, under the key "python"."""
     without: Sequence[str] = ()
+    accept: Sequence[str] = ()
     replay: str = ""
     cluster: str = ""
     """The name of the running cluster from which images are taken; "" to use registries."""
@@ -50,6 +57,10 @@ class Engine(ABC):
     def __init__(self, file: Path, options: EngineOptions, choice: EngineChoice) -> None:
         self.file, self.options, self.choice = file, options, choice
         self.without: Sequence[str] = options.without
+        self.board = SeedProgressBoard.create()
+        self.on_long_seed: Callable[[int], None] = lambda _: None
+        """Called about every second with the seed whose result is awaited."""
+        self._shown_at = time.monotonic()
 
     def scenario_for_seed(self, scenario: Scenario, seed: int) -> Scenario:
         """Return the scenario with its random faults generated from ``seed``.
@@ -64,14 +75,34 @@ class Engine(ABC):
 
     def shell_command_for(self, file: Path) -> str:
         """Return the shell command that plays a scenario file with this engine's options."""
-        return sim_command_for(file, self.options.python)
+        return " --accept ".join([sim_command_for(file, self.options.python), *self.options.accept])
 
     def replay_command(self, file: Path, result: Result) -> str:
         """Return the command that repeats a run."""
         return " --without ".join([f"{self.shell_command_for(file)} --seed {result.seed}", *self.without])
 
-    def close(self) -> None:  # noqa: B027 - the simulator holds nothing
+    def close(self) -> None:
         """Release the resources that the engine has prepared for its runs."""
+        self.board.close()
+
+    def play_scenario(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
+        """Play the scenario with one seed, and send progress lines to ``emit``."""
+
+        def play(variant: Scenario) -> Result:
+            if emit is not None and variant is not scenario:
+                self.options.progress.log(
+                    "That failure is accepted: playing the seed again without its fault"
+                )
+            return self._play_once(variant, seed, emit)
+
+        return play_past_accepted_failures(play, scenario)
+
+    def _record_progress(self, seed: int, at: float, operations: int) -> None:
+        """Record and show the progress of a seed that is played by itself."""
+        self.board.record(seed, at, operations)
+        if time.monotonic() - self._shown_at >= 1.0:
+            self._shown_at = time.monotonic()
+            self.on_long_seed(seed)
 
     def explain_failure(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
         """Replay a failed run, and look for the cause of its first finding in runs with fewer faults."""
@@ -82,11 +113,13 @@ class Engine(ABC):
             return result
         runs = itertools.count(1)
 
-        def play(selection: FaultSelection, other_seed: int) -> Result:
+        def play(selection: FaultSelection, other_seed: int = 0) -> Result:
+            if digest := result.verdict.findings[0].exit_digest:
+                selection = replace(selection, known_exit=digest)
             status(f"Looking for the cause: run {next(runs)} with fewer faults")
             return self._play_selection(scenario, result.seed, selection, other_seed)
 
-        explained = with_cause_from_runs(result, printed, play)
+        explained = with_control_on_installed_system(with_cause_from_runs(result, printed, play), play)
         status("")
         return explained
 
@@ -101,8 +134,8 @@ class Engine(ABC):
         """Play a seed with some of its faults. Each ``other_seed`` above 0 gives the run another timing."""
 
     @abstractmethod
-    def play_scenario(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
-        """Play the scenario with one seed, and send progress lines to ``emit``."""
+    def _play_once(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
+        """Play one run, even if an accepted failure ends it."""
 
     @abstractmethod
     def play_seeds(

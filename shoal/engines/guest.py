@@ -52,13 +52,14 @@ class GuestKernelEngine(Engine):
         options, variables = self.options, variable_values_for_seed(scenario, seed)
         if self._experiment is not None and variables == self._variables:
             return self._experiment
-        self.close()
+        self._close_experiment()
         model = None
         if scenario.compose:
             model = read_model(scenario.compose_files, options.progress.log, variables=variables)
             self._assignments = project_env_var_assignments(scenario.compose_files)
         sources = ImageSources(options.cluster, options.local_images)
         self._experiment = Experiment(scenario, options.progress, sources, model, options.keep)
+        self._experiment.on_progress = self.board.record
         self._variables = variables
         if options.replay:
             self._experiment.use_boot_settings_of_run(
@@ -83,20 +84,29 @@ class GuestKernelEngine(Engine):
         return self.prepare_experiment(scenario, result.seed).recording_of_run(scenario, result, self.without)
 
     def close(self) -> None:
+        self._close_experiment()
+        super().close()
+
+    def _close_experiment(self) -> None:
         if self._experiment is not None:
             self._experiment.close()
             self._experiment = None
 
-    def play_scenario(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
-        return self.prepare_experiment(scenario, seed).play(
-            scenario, seed, emit or ignore_progress, self.without
-        )
+    def _play_once(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
+        experiment = self.prepare_experiment(scenario, seed)
+        experiment.on_progress = self._record_progress
+        try:
+            return experiment.play(scenario, seed, emit or ignore_progress, self.without)
+        finally:
+            experiment.on_progress = self.board.record
 
     def play_seeds(
         self, scenario: Scenario, seeds: Sequence[int], machines: Executor | None
     ) -> Generator[Result, None, None]:
         for block in group_seeds_by_variable_values(scenario, seeds):
-            yield from self.prepare_experiment(scenario, block[0]).play_seeds(scenario, block, machines)
+            yield from self.prepare_experiment(scenario, block[0]).play_seeds(
+                scenario, block, machines, self.on_long_seed
+            )
 
     def replay_to_confirm_failure(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
         experiment = self.prepare_experiment(scenario, result.seed)

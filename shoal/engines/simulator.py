@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Generator, Sequence
 from concurrent.futures import Executor
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -29,10 +30,14 @@ if TYPE_CHECKING:
 class SimulatorEngine(Engine):
     """The engine that simulates all nodes in this process. It supports stub programs and Python programs."""
 
-    def play_scenario(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
+    def _play_once(self, scenario: Scenario, seed: int, emit: Emit | None) -> Result:
         trace: Path | None = self.options.trace
-        played = simulator.play(
-            self.scenario_for_seed(scenario, seed), seed, emit=emit or ignore_progress, trace=bool(trace)
+        played = simulator.play_showing_progress(
+            self.scenario_for_seed(scenario, seed),
+            seed,
+            partial(self._record_progress, seed),
+            emit or ignore_progress,
+            trace=bool(trace),
         )
         if trace is not None:
             trace.write_text(known_secrets.mask_text(played.trace))
@@ -41,7 +46,7 @@ class SimulatorEngine(Engine):
     def play_seeds(
         self, scenario: Scenario, seeds: Sequence[int], machines: Executor | None
     ) -> Generator[Result, None, None]:
-        return explore(scenario, seeds, machines=machines)
+        return explore(scenario, seeds, machines=machines, board=self.board, on_wait=self.on_long_seed)
 
     def replay_to_confirm_failure(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
         scenario = self.scenario_for_seed(scenario, result.seed)

@@ -6,7 +6,7 @@ import json
 import os
 import threading
 import time
-from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
@@ -21,7 +21,7 @@ from shoal.cluster.testbed.refusals import check_scenario_is_playable
 from shoal.guest.archives.images import ONLY_REGISTRIES, ImageSources
 from shoal.guest.inputs import hashes_by_input_group, inputs_changed_since_run, save_run_input_hashes
 from shoal.guest.machine import GuestExitedEarly, GuestMachine
-from shoal.guest.messages import Play, Played, Said, Variation
+from shoal.guest.messages import Play, Played, Reached, Said, Variation
 from shoal.guest.modes import why_no_fast_mode
 from shoal.guest.outcome import recording_from_guest_result, result_of
 from shoal.guest.preparation import PreparedGuestFiles
@@ -42,6 +42,7 @@ from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.scenario.worlds.transcript import ContainerLogGap
+from shoal.search.detours import play_past_accepted_failures
 from shoal.web.runs import RunRecording
 
 
@@ -83,6 +84,8 @@ class Experiment:
         date = date or self._prepared.start_date(scenario, int(time.time()))
         self._boot = replace(self._prepared.boot, date=date, is_fast=not reason)
         self._last: tuple[Result, Played] | None = None
+        self.on_progress: Callable[[int, float, int], None] = lambda *_: None
+        """Gets the seed, the time and the number of operations of each run regularly."""
 
     def close(self) -> None:
         """Stop the guests that hold this experiment's snapshots, and delete the copy of mounted files."""
@@ -177,9 +180,13 @@ class Experiment:
         self, scenario: Scenario, seed: int, cancelled: threading.Event | None = None
     ) -> Result:
         """Play one seed from a snapshot of the deployed system. The result equals that of a fresh boot."""
-        request = self._prepared.build_play_request(scenario, (), seed)
-        guest = self._start_from_snapshot(scenario, request, cancelled)
-        return self._receive_result(guest, scenario, seed, ignore_progress, ())
+
+        def play(variant: Scenario) -> Result:
+            request = self._prepared.build_play_request(variant, (), seed)
+            guest = self._start_from_snapshot(variant, request, cancelled)
+            return self._receive_result(guest, variant, seed, ignore_progress, ())
+
+        return play_past_accepted_failures(play, scenario)
 
     def play_variation(
         self, scenario: Scenario, seed: int, without: Sequence[str], variation: Variation
@@ -201,8 +208,11 @@ class Experiment:
     ) -> Result:
         try:
             with guest as machine:
-                while isinstance(message := machine.receive_message(), Said):
-                    self.forward_progress_line(message, emit)
+                while isinstance(message := machine.receive_message(), Said | Reached):
+                    if isinstance(message, Reached):
+                        self.on_progress(seed, message.at, message.operations)
+                    else:
+                        self.forward_progress_line(message, emit)
                 if not isinstance(message, Played):
                     raise GuestExitedEarly("the guest has sent no result: report it")
         except GuestExitedEarly as error:
@@ -278,7 +288,11 @@ class Experiment:
         return empty
 
     def play_seeds(
-        self, scenario: Scenario, seeds: Iterable[int], machines: Executor | None = None
+        self,
+        scenario: Scenario,
+        seeds: Iterable[int],
+        machines: Executor | None = None,
+        on_wait: Callable[[int], None] | None = None,
     ) -> Generator[Result, None, None]:
         """Play the scenario with each seed, starting from snapshots, and yield the results in seed order.
 
@@ -292,7 +306,11 @@ class Experiment:
         pool, cancelled = ThreadPoolExecutor(count := len(assign_cpus())), threading.Event()
         try:
             yield from play_in_seed_order(
-                pool, partial(self.play_from_snapshot, scenario, cancelled=cancelled), seeds, 2 * count
+                pool,
+                partial(self.play_from_snapshot, scenario, cancelled=cancelled),
+                seeds,
+                2 * count,
+                on_wait,
             )
         finally:
             cancelled.set()

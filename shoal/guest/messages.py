@@ -98,6 +98,13 @@ class Data(Message, frozen=True):
     piece: bytes
 
 
+class Reached(Message, frozen=True):
+    """A message from the guest with the run's time, and its number of requests and operations."""
+
+    at: float
+    operations: int
+
+
 class Said(Message, frozen=True):
     """A message from the guest with a line of progress output for the user.
 
@@ -175,7 +182,7 @@ class Command(Message, frozen=True):
 
 
 Request = Deploy | Play | Unpack | Command | Serve | Data
-Reply = Data | Said | Deployed | Unplayable | Played | Stopped
+Reply = Data | Said | Reached | Deployed | Unplayable | Played | Stopped
 
 
 def encode_frame(message: Message) -> bytes:

@@ -184,6 +184,7 @@ class PreparedGuestFiles:
 
         The seed, the start date and the kernel's mode (fast or safe) are not included.
         """
+        scenario = structs.replace(scenario, spare=(), installed=None)  # a detour changes these two keys
         played = RunInputHash(
             "project", "the scenario", sha256_of_values(self.build_play_request(scenario).scenario, without)
         )

@@ -114,6 +114,8 @@ class Harm:
     """The timeline positions of the fault that is shown to be the cause, one for each of its targets."""
     remark: str = ""
     """The lines about the cause with which the finding's message ends."""
+    first_start_files: tuple[str, ...] = ()
+    """The files that only the first start wrote, and that a power failure before the harm has damaged."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,6 +149,10 @@ class Finding:
     is_unknown: bool = field(default=False, compare=False)
     """Whether Shoal could not get the result of the step or request. That makes the run undecided."""
     harm: Harm | None = field(default=None, compare=False)
+    symptom: str = field(default="", compare=False)
+    """What the user's program has said about the failure. It is part of the failure's id."""
+    exit_digest: str = field(default="", compare=False)
+    """If a program has exited by itself: the digest of its exit code and its error report."""
 
     @property
     def harm_seen_at(self) -> float:

@@ -13,7 +13,7 @@ import signal
 import threading
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator
-from concurrent.futures import Executor, ProcessPoolExecutor
+from concurrent.futures import Executor, ProcessPoolExecutor, wait
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager
 from functools import partial
@@ -39,7 +39,10 @@ _starting = threading.Lock()
 
 
 def play_seeds(
-    play: Callable[[int], Outcome], seeds: Iterable[int], processes: int = 0
+    play: Callable[[int], Outcome],
+    seeds: Iterable[int],
+    processes: int = 0,
+    on_wait: Callable[[int], None] | None = None,
 ) -> Generator[Outcome, None, None]:
     """Call ``play(seed)`` for each seed in parallel worker processes, and yield the results.
 
@@ -61,7 +64,7 @@ def play_seeds(
             for processor in assign_cpus(workers):  # blocked until now, so no submit reused an idle worker
                 free.put(processor)
     try:
-        yield from play_in_seed_order(pool, play, chain(first, later), workers * AHEAD)
+        yield from play_in_seed_order(pool, play, chain(first, later), workers * AHEAD, on_wait)
     except BrokenProcessPool:
         raise Failed(
             "a process that plays seeds was killed, perhaps because the machine has too little memory: "
@@ -90,17 +93,25 @@ def assign_cpus(workers: int = 0) -> list[int]:
 
 
 def play_in_seed_order(
-    pool: Executor, play: Callable[[int], Outcome], seeds: Iterable[int], ahead: int
+    pool: Executor,
+    play: Callable[[int], Outcome],
+    seeds: Iterable[int],
+    ahead: int,
+    on_wait: Callable[[int], None] | None = None,
 ) -> Iterator[Outcome]:
     """Run ``play(seed)`` in the pool for each seed, and yield the results in the order of ``seeds``.
 
-    At most ``ahead`` seeds are submitted to the pool before their results are consumed.
+    At most ``ahead`` seeds are submitted to the pool before their results are consumed. ``on_wait`` is
+    called every second with the seed whose result is due.
     """
     waiting = iter(seeds)
-    begun = deque(pool.submit(play, seed) for seed in islice(waiting, ahead))
+    begun = deque((seed, pool.submit(play, seed)) for seed in islice(waiting, ahead))
     while begun:
-        outcome = begun.popleft().result()
-        begun.extend(pool.submit(play, seed) for seed in islice(waiting, 1))
+        due, future = begun.popleft()
+        while on_wait is not None and wait([future], timeout=1.0).not_done:
+            on_wait(due)
+        outcome = future.result()
+        begun.extend((seed, pool.submit(play, seed)) for seed in islice(waiting, 1))
         yield outcome
 
 

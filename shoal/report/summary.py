@@ -12,6 +12,7 @@ from shoal.judge.jepsen import TRANSACTION
 from shoal.judge.verdict import Harm, Verdict
 from shoal.node.chaos.durations import span
 from shoal.report import messages
+from shoal.report.failures import AcceptanceTally, consequence_and_id_lines, without_consequences
 from shoal.report.traffic_table import table_lines
 from shoal.scenario.checks.started import has_user_programs_under_test
 from shoal.scenario.results.assertions import AssertionTally
@@ -52,13 +53,20 @@ def summary(scenario: Scenario, result: Result, again: str = "") -> Iterator[str
     ``again`` is the command that repeats the run. If it is given, the summary also shows that command and the
     events leading up to the first finding.
     """
+    if result.coverage is not None:
+        yield from result.coverage.untried_lines()
     yield from _measurement_lines(scenario, result)
+    accepted = AcceptanceTally(scenario.accept)
+    accepted.count_run(result)
+    yield from accepted.summary_lines()
     yield from outcome_summary_lines(result.checks)
     if again and result.verdict.findings:
         yield from _lines_before_failure(result)
     if not result.passed:
         yield ""
-    yield from verdict_reason_lines(result.verdict)
+    shown = without_consequences(result)
+    yield from verdict_reason_lines(shown)
+    yield from consequence_and_id_lines(result, shown)
     if result.replay_differs:
         yield result.replay_differs
     if again:

@@ -35,6 +35,7 @@ from shoal.scripting.session import (
 from shoal.scripting.swarm import Swarm
 from shoal.scripting.unread_failures import UNREAD
 from shoal.scripting.workload import defer_readable_failures
+from shoal.search.detours import play_past_accepted_failures, with_detour
 from shoal.simulator.loop import VirtualTimeLoop
 from shoal.simulator.play import check_failure_reproduces
 from shoal.simulator.play import play as play_simulated
@@ -220,7 +221,9 @@ def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool
     if live:
         read = load(Path(scenario), read_model=read_model)
         if read.finding is None:
-            return play_live(read, seed=seed, local_images=True)
+            return play_past_accepted_failures(
+                lambda variant: play_live(variant, seed=seed, local_images=True), read
+            )
         from shoal.trial.live.saved_findings import play_finding  # other scenarios start without it
 
         return play_finding(read, local_images=True)
@@ -228,7 +231,9 @@ def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool
     require_engine(read, choice, f"shoal.play({str(scenario)!r}, live=True)")
     if choice.is_guest:
         with closing(create_engine(Path(scenario), EngineOptions(guest=guest), choice)) as engine:
-            result = engine.explain_failure(read, engine.play_scenario(read, seed, None), has_pages=False)
+            result = engine.play_scenario(read, seed, None)
+            result = engine.explain_failure(with_detour(read, result.detour), result, has_pages=False)
     else:
-        result = check_failure_reproduces(read, play_simulated(read, seed).result)
+        result = play_past_accepted_failures(lambda variant: play_simulated(variant, seed).result, read)
+        result = check_failure_reproduces(with_detour(read, result.detour), result)
     return replace(result, engine_reason=str(choice))

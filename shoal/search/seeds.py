@@ -17,9 +17,11 @@ import msgspec
 
 from shoal.judge.values import counted
 from shoal.judge.verdict import EXIT_CODES
+from shoal.report.failures import AcceptanceTally
 from shoal.report.seeds import VerdictTally
 from shoal.scenario.results.assertions import AssertionTally
 from shoal.scenario.results.coverage import Coverage
+from shoal.scenario.results.failure_ids import failure_id
 from shoal.scenario.results.fault_effects import count_faults_on_working_system, describe_fault_timing
 from shoal.scenario.results.result import Result
 from shoal.search.failures import FailureSignature, signature
@@ -51,6 +53,11 @@ class FailureGroup(Generic[RunT]):
     """The seeds of the group's first runs, at most SEEDS_KEPT."""
 
     @property
+    def id(self) -> str | None:
+        """The id with which a scenario can accept this failure; None for a Maelstrom test."""
+        return failure_id(self.first.verdict.findings[0]) if isinstance(self.first, Result) else None
+
+    @property
     def failure_description(self) -> str:
         """The line that describes this failure, taken from the first finding of the group's first run."""
         return self.first.verdict.findings[0].sentence.partition("\n")[0]
@@ -68,6 +75,8 @@ class SeedSearch(Generic[RunT]):
         self.planned, self.options = planned, options
         self.runs = VerdictTally[RunT]()
         self.groups: dict[FailureSignature, FailureGroup[RunT]] = {}
+        self.accepted = AcceptanceTally()
+        self._untried: dict[str, None] = {}
         self.assertions = AssertionTally()
         self.coverage: Coverage | None = None
         """What the runs have covered, except the undecided ones."""
@@ -101,6 +110,8 @@ class SeedSearch(Generic[RunT]):
         elif run.verdict.undecided and len(self._undecided_seeds) < SEEDS_KEPT:
             self._undecided_seeds.append(run.seed)
         if isinstance(run, Result):
+            self.accepted.count_run(run)
+            self._untried |= dict.fromkeys(run.coverage.untried_lines() if run.coverage else ())
             self.assertions.merge_reports(run.assertions)
             on_working, faults = count_faults_on_working_system(run.faults)
             self._faults_on_working += on_working
@@ -131,6 +142,8 @@ class SeedSearch(Generic[RunT]):
         elif self.took_s >= self.options.budget_s and self.run_count != self.planned:
             text += "; the budget is spent"
         yield f"{text} ({format_runs_per_hour(self.run_count, self.took_s)})."
+        yield from self._untried
+        yield from self.accepted.summary_lines()
         if self._faults:
             yield f"Over all seeds, {describe_fault_timing(self._faults_on_working, self._faults)}."
         if self.coverage and (self.options.keeps_going or not self.groups):
@@ -146,6 +159,8 @@ class SeedSearch(Generic[RunT]):
                     f"{group.failure_description}"
                 )
                 yield f"  {again(group.first)}"
+                if group.id:
+                    yield f"  Its id for --accept: {group.id}"
         elif self.groups:  # its report comes only after a replay, which the user may interrupt
             yield describe_failed_seed(self.runs.worst_run)
             yield f"  {again(self.runs.worst_run)}"
@@ -164,8 +179,10 @@ class SeedSearch(Generic[RunT]):
             "met_working_system": self._faults_on_working,
             "coverage": msgspec.to_builtins(self.coverage),
             "unreached": [assertion.message for assertion in self.assertions.unreached_assertions()],
+            "accepted": self.accepted.as_json(),
             "failures": [
                 {
+                    "id": group.id,
                     "kind": key.kind,
                     "text": group.failure_description,
                     "count": group.count,

@@ -57,7 +57,7 @@ class SimulatedDockerClient:
     ) -> ExecStreams:
         """Start a command as `docker exec -i` does. Raises EngineApiError."""
         identity = engine_api.parse_exec_id(
-            await self.request(node, *engine_api.interactive_exec_request(container, command))
+            await self.request(node, *engine_api.interactive_exec_request(container, command)), container
         )
         if (agent := self._world.hosts[node].agent) is None:
             raise engine_api.CommandNotStarted(f"{node} went down")

@@ -2,35 +2,49 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterable
+from collections.abc import Callable, Generator, Iterable
 from concurrent.futures import Executor
 from functools import partial
 
 import msgspec
 
 from shoal.pools.process_pool import play_seeds, play_seeds_on_dask
+from shoal.pools.seed_progress import SeedProgressBoard
 from shoal.scenario.files.load import parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
-from shoal.simulator.play import play
+from shoal.search.detours import play_past_accepted_failures
+from shoal.simulator.play import play_showing_progress
 
 
 def explore(
-    scenario: Scenario, seeds: Iterable[int], processes: int = 0, machines: Executor | None = None
+    scenario: Scenario,
+    seeds: Iterable[int],
+    processes: int = 0,
+    machines: Executor | None = None,
+    board: SeedProgressBoard | None = None,
+    on_wait: Callable[[int], None] | None = None,
 ) -> Generator[Result, None, None]:
     """Play the scenario with each seed in parallel, and yield the results in seed order.
 
     To keep the results small, the fields ``story`` and ``samples`` are left empty for runs that passed.
     """
-    play_seed = partial(_play_seed, scenario_to_yaml(scenario))
+    play_seed = partial(_play_seed, scenario_to_yaml(scenario), None if machines else board)
     if machines:
         yield from play_seeds_on_dask(machines, play_seed, seeds)
     else:
-        yield from play_seeds(play_seed, seeds, processes)
+        yield from play_seeds(play_seed, seeds, processes, on_wait)
 
 
-def _play_seed(text: str, seed: int) -> Result:
+def _play_seed(text: str, board: SeedProgressBoard | None, seed: int) -> Result:
     """Play one seed in a child process."""
-    result = play(parse(text), seed).result
+
+    def on_progress(at: float, operations: int) -> None:
+        if board is not None:
+            board.record(seed, at, operations)
+
+    result = play_past_accepted_failures(
+        lambda scenario: play_showing_progress(scenario, seed, on_progress).result, parse(text)
+    )
     return msgspec.structs.replace(result, story=(), samples=()) if result.passed else result

@@ -55,6 +55,7 @@ class _PlayOptions:
     at_end: AtEnd | None = None
     watch: Watch | None = None
     is_replay: bool = False
+    on_progress: Callable[[float, int], None] = lambda _at, _operations: None
 
 
 @dataclass(frozen=True, slots=True)
@@ -86,6 +87,18 @@ def play(
     scenario's programs, and ConfigError for a wrong setting.
     """
     return _play_on_new_loop(scenario, seed, _PlayOptions(emit, trace, until + ROUNDING_S, at_end))
+
+
+def play_showing_progress(
+    scenario: Scenario,
+    seed: int,
+    on_progress: Callable[[float, int], None],
+    emit: Emit = ignore_progress,
+    *,
+    trace: bool = False,
+) -> ResultWithEventLog:
+    """Play a scenario as ``play`` does, and regularly pass on its time and its number of operations."""
+    return _play_on_new_loop(scenario, seed, _PlayOptions(emit, trace, on_progress=on_progress))
 
 
 def _play_on_new_loop(scenario: Scenario, seed: int, options: _PlayOptions) -> ResultWithEventLog:
@@ -181,6 +194,7 @@ async def _play(scenario: Scenario, seed: int, options: _PlayOptions) -> ResultW
         options.emit(at, what)
 
     timeline = TimelinePlayer(scenario, testbed, seed, emit=log_and_emit, late=step_delay_s)
+    timeline.call_on_progress(options.on_progress)
     try:
         watching = asyncio.create_task(options.watch(world, testbed)) if options.watch else None
         result = await timeline.play(options.until)

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from shoal.simulator.data_folders import SimulatedDataFolders, data_loss_of
-from shoal.simulator.world import rng_for_component
-from shoal.node.errors import Unavailable
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
@@ -17,6 +14,7 @@ from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.table import FaultCount
 from shoal.node.containers.output_tap import subscribe_to_container_output
 from shoal.node.datapath.hop import ObservedFrameHop
+from shoal.node.errors import Unavailable
 from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.results.result import Line
@@ -32,11 +30,12 @@ from shoal.scenario.worlds.testbed import (
 )
 from shoal.scenario.worlds.transcript import ContainerOutput, ContainerOutputCollector
 from shoal.simulator.clients import TIMEOUT_S, SimulatedDockerClient
+from shoal.simulator.data_folders import SimulatedDataFolders, data_loss_of
 from shoal.simulator.kernel.disk import DiskFault
 from shoal.simulator.latencies import Timing, latencies_for_seed
 from shoal.simulator.snapshots import SimulationSnapshotter
 from shoal.simulator.task_owner import NO_NODE
-from shoal.simulator.world import World, WorldListener
+from shoal.simulator.world import World, WorldListener, rng_for_component
 
 SMALL = 10
 """Up to this number of nodes, a snapshot is taken after every store change; above it, only periodically."""
@@ -73,7 +72,7 @@ class SimulatedTestbed(WorldListener):
     """The Testbed of a simulated world: sends requests, kills and freezes nodes, and injects faults."""
 
     world, can_stall = "simulated", False
-    avoids_polling = False
+    has_virtual_time, avoids_polling = True, False
 
     def __init__(self, world: World) -> None:
         self._world = world

@@ -11,7 +11,12 @@ from shoal.cli.exit_codes import OWN_TIMEOUTS, report_error
 from shoal.cli.output import local_images_option, python_interpreter_option
 from shoal.cli.parameter_types import CLUSTER
 from shoal.cli.results import ResultWriter, add_result_options
-from shoal.cli.seeds import add_seed_search_options, seed_search_from_options
+from shoal.cli.seeds import (
+    accept_option,
+    add_seed_search_options,
+    seed_search_from_options,
+    with_accepted_ids,
+)
 
 
 @click.command()
@@ -25,6 +30,7 @@ from shoal.cli.seeds import add_seed_search_options, seed_search_from_options
     help="Seed for the random faults in the scenario's `chaos` section.",
 )
 @add_seed_search_options
+@accept_option
 @click.option("--allow-local", is_flag=True, help="Let the scenario run commands on this machine.")
 @python_interpreter_option
 @local_images_option
@@ -54,7 +60,7 @@ def command(
 
     request = seed_search_from_options(options)
     try:
-        scenario = load(file, read_model=read_model)
+        scenario = with_accepted_ids(load(file, read_model=read_model), options["accept"])
         scenario = structs.replace(scenario, settings={**scenario.settings, **python})
         if not writer.as_json:
             where = f"cluster {name}" if name else f"a new cluster of {scenario.nodes} nodes"
@@ -67,6 +73,7 @@ def command(
             writer=writer,
             cluster=name or "",
             python=python.get("python", ""),
+            accepted_ids=options["accept"],
             allows_local=options["allow_local"],
             local_images=not options["no_local_images"],
         )

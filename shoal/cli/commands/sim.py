@@ -19,8 +19,10 @@ from shoal.cli.output import (
 from shoal.cli.parameter_types import CLUSTER, TIME
 from shoal.cli.results import FILE, ResultWriter, add_result_options, require_parent_folder
 from shoal.cli.seeds import (
+    accept_option,
     add_seed_search_options,
     seed_search_from_options,
+    with_accepted_ids,
 )
 from shoal.cli.terminal import StatusLine, print_stderr_line
 from shoal.machine.architecture import why_no_guest_kernel
@@ -54,6 +56,7 @@ REQUIRES = {
 @click.argument("file", type=click.Path(path_type=Path))
 @seed_option("Seed for all random choices. Seed 0 adds no random delays.")
 @add_seed_search_options
+@accept_option
 @click.option(
     "--shrink",
     is_flag=True,
@@ -160,6 +163,7 @@ def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scen
     live = suggested_command(f"play {shlex.quote(str(file))}", options["name"] or None)
     require_engine(scenario, choice, f'"{live}"')
     scenario = replace(scenario, settings={**scenario.settings, **options["python"]})
+    scenario = with_accepted_ids(scenario, options["accept"])
     if choice.is_guest and options["trace"]:
         raise click.UsageError(f"--trace shows the simulator's events: use --keep. This plays {choice}")
     for name in ("replay", "name"):
@@ -172,6 +176,7 @@ def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scen
         guest=options["guest"],
         python=options["python"],
         without=options["without"],
+        accept=options["accept"],
         replay=options["replay"] or "",
         cluster=options["name"] or "",
         local_images=not options["no_local_images"],

@@ -7,8 +7,8 @@ import shutil
 import time
 from pathlib import Path
 
-from shoal.node.edge.keeper.disk import copies, seen_calls, status, sync_relay
 from shoal.machine import timeouts
+from shoal.node.edge.keeper.disk import copies, seen_calls, status, sync_relay
 from shoal.node.edge.keeper.disk.crash_files import CrashPointFile
 from shoal.node.edge.keeper.disk.fault_files import DiskFault, DiskFaultInjectionFile
 from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import posixpath
-from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -155,5 +154,3 @@ class _VolumeDataLoss:
                 f" (its undo log was full {counted(counters.written_back, 'time')}, and then kept changes)"
             )
         return text
-
-

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from shoal.cluster.record import ClusterError
 import asyncio
 import json
 import time
@@ -15,6 +14,7 @@ from urllib.parse import quote
 from shoal.cluster.hosts.client import HostUnreachable
 from shoal.cluster.hosts.disks import HostDisks
 from shoal.cluster.hosts.host import Host
+from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.data_folders import LiveDataFolderFaultInjector
 from shoal.judge.verdict import Verdict
 from shoal.machine import timeouts

@@ -69,6 +69,7 @@ class LiveTestbed:
     """
 
     world, can_stall = "live", True
+    has_virtual_time = False
     avoids_polling, mounts_real_files = False, True
     load = staticmethod(timeouts.load)
 
@@ -328,7 +329,7 @@ class LiveTestbed:
         self, node: str, container: str, command: tuple[str, ...]
     ) -> ExecStreams:
         identity = parse_exec_id(
-            await self._send_api_request(node, *interactive_exec_request(container, command))
+            await self._send_api_request(node, *interactive_exec_request(container, command)), container
         )
         return await attached.attach(self.configs[node].socket_path, identity)
 

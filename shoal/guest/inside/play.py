@@ -30,6 +30,7 @@ from shoal.guest.messages import (
     MissingKernelFeature,
     Play,
     Played,
+    Reached,
     Said,
     Stopped,
     Unplayable,
@@ -151,6 +152,7 @@ async def _deploy_and_play(
             whole = project.add_networks_and_client_container(scenario) if project else scenario
             whole = with_selected_faults(whole, request.variation.faults)
             player = TimelinePlayer(whole, testbed, request.seed, emit=emit, deployment=deployment)
+            player.call_on_progress(lambda at, operations: device.send(Reached(at, operations)))
             with copy_data_folders(testbed, recording.copies, request.variation.copied):
                 result = await player.play()
         result = replace(result, notes=(*notes, *result.notes))

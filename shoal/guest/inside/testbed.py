@@ -77,7 +77,7 @@ class GuestTestbed(LiveTestbed):
     It follows each node's Docker events, so that callers can skip polling a node on which nothing happened.
     """
 
-    avoids_polling = True
+    has_virtual_time = avoids_polling = True
     mounts_real_files = False
     load = staticmethod(lambda: 0.0)  # runnable threads cost the guest no time
 

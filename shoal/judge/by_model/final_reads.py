@@ -2,7 +2,7 @@
 
 A write counts as lost only if every running container answered a final read, and none of these reads has the
 write. Any other missing write may be replication lag, and makes the verdict undecided, unless replicas.py
-proves that the replicas have diverged.
+shows that the replicas have diverged, or stay apart.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from shoal.judge.by_model.replicas import (
     describe_missing_writes,
     find_order_conflicts,
     find_skipped_writes,
+    find_stalled_replicas,
     unwrap_single_read_transaction,
 )
 from shoal.judge.by_model.terms import (
@@ -82,6 +83,8 @@ def judge_with_final_reads(
         differences += itertools.islice(
             itertools.chain(orders, find_skipped_writes(model, whole, final, ending.settle_s)), 1
         )
+        if ending.is_intact and not (differences or losses):
+            differences += itertools.islice(find_stalled_replicas(model, whole, final, ending.settle_s), 1)
     if differences:
         reasons = [*_why_final_reads_are_incomplete(final, ending)]
     elif not reasons and not losses:

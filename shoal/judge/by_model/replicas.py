@@ -2,7 +2,7 @@
 
 A replica that lacks writes may only be slow. So the workload makes extra writes, called markers, and keeps
 reading for the scenario's `settle` time. A replica that shows the markers, but still lacks older writes, has
-diverged.
+diverged. So has a replica that has come no closer to the others in all that time.
 """
 
 from __future__ import annotations
@@ -25,6 +25,8 @@ from shoal.judge.verdict import Finding
 Reads: TypeAlias = Mapping[Hashable, Operation]
 """The last read of each key in one container."""
 ALLOW = "if replicas may differ, write `may_differ: true`"
+STAY_APART = "stay apart"
+"""The cause of the finding that replicas have come no closer."""
 
 
 class ReplicaReadComparison:
@@ -74,6 +76,19 @@ class ReplicaReadComparison:
             return MissingWrites(min(part.number for part in parts), (), first.doubt)
         common = set(first.writes).intersection(*(part.writes for part in others))
         return MissingWrites(len(common), tuple(write for write in first.writes if write in common))
+
+    def count_differences(self) -> int:
+        """Count the values that some replicas have and others lack, whether they were confirmed or not."""
+        contents = [
+            {
+                (key, value)
+                for key, read in reads.items()
+                for value in (read.result if self._model.has_lists else [read.result])
+            }
+            for reads in self.answers.values()
+        ]
+        everything = set().union(*contents)
+        return sum(len(everything - content) for content in contents)
 
     def group_replicas_by_state(self) -> list[list[str]]:
         """Group the names of the containers whose reads returned the same data, the largest group first."""
@@ -153,6 +168,48 @@ def find_skipped_writes(
             f"if it only catches up later, make `settle` longer; {ALLOW}"
         )
         yield Finding("replicas differ", sentence, read.end, (*hole.writes[:1], read))
+
+
+def find_stalled_replicas(
+    model: WorkloadModelJudge, history: Operations, final: ReplicaReadComparison, settle_s: float
+) -> Iterator[Finding]:
+    """Yield a finding for each replica that differs from the others, and has come no closer.
+
+    The final reads end only after ``settle_s`` seconds without progress. A replica that has moved after that,
+    when the markers came, may still catch up.
+    """
+    groups = final.group_replicas_by_state()
+    if len(groups) < 2 or final.unanswered or model.shows_markers is None:
+        return
+    later = ReplicaReadComparison(model, history, "marker")
+    stalled = f"has come no closer in {settle_s:g} s without faults (`settle`)"
+    for name, witness in itertools.permutations(final.answers, 2):
+        hole = _writes_only_other_replica_has(final.missing[name], final.missing[witness])
+        if not hole.number or name in later.unanswered:
+            continue
+        if name in later.answers and _has_come_closer(hole, later.missing[name]):
+            continue
+        read = max(later.answers.get(name, final.answers[name]).values(), key=lambda read: read.end)
+        sentence = (
+            f"the replicas stay apart: {name} {stalled}, and lacks {counted(hole.number, 'confirmed write')} "
+            f"that {witness} has{describe_missing_writes(hole)}; {ALLOW}"
+        )
+        yield Finding("replicas differ", sentence, read.end, (*hole.writes[:1], read), cause=STAY_APART)
+    if not any(missing.number for missing in final.missing.values()):
+        name, witness = groups[1][0], groups[0][0]
+        read = max(final.answers[name].values(), key=lambda read: read.end)
+        sentence = (
+            f"the replicas stay apart: {name} {stalled}, and differs from {witness} in writes that were "
+            f"concurrent or not confirmed; {ALLOW}"
+        )
+        yield Finding("replicas differ", sentence, read.end, (read,), cause=STAY_APART)
+
+
+def _has_come_closer(hole: MissingWrites, still_missing: MissingWrites) -> bool:
+    """Return whether a replica has got some of the writes in ``hole`` since the markers were written."""
+    if hole.writes:
+        return not set(hole.writes) <= set(still_missing.writes)
+    return still_missing.number < hole.number
 
 
 def could_falsely_appear_caught_up(late: int, name: str, written_by: Mapping[str, int]) -> bool:

@@ -42,6 +42,8 @@ class FinalState(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """Why the final reads may not show what the system keeps, such as two leaders."""
     said: dict[str, str] = {}
     """For each container, the output of its last final read that did not succeed."""
+    is_intact: bool = False
+    """Whether it is known that nothing kept the replicas apart: no fault was left, and every server ran."""
 
 
 class MissingWrites(NamedTuple):

@@ -209,6 +209,10 @@ class ComebackCheck:
                 f"or write `may_stay_down: [{program.swarm_service}]`"
             )
         text = f"it went down with {min(program.nodes)}, and has no `restart:` policy that starts it again"
+        if program.restart != "no":
+            text = (
+                f"it went down with {min(program.nodes)}, and `restart: {program.restart}` has not started it"
+            )
         if program.is_helper:
             return self._claim.waived(str(faults[-1]), f"{program.name} is down: {text}")
         return self._violated(text, last.at, NO_RESTART_POLICY, is_certain=True)
@@ -241,9 +245,8 @@ class ComebackCheck:
             return self._claim.unchecked(crashes.describe_unclear_end(program, last))
         if excuse is not None:
             return self._excused(excuse, text)
-        return self._violated(
-            text, failures[0].at, last.cause, is_certain=excuses.is_repeated_crash(facts, failures)
-        )
+        is_certain, digest = excuses.is_repeated_crash(facts, failures), crashes.digest_of_exit(last)
+        return self._violated(text, failures[0].at, last.cause, is_certain=is_certain, exit_digest=digest)
 
     def _excuse_for_failures(self) -> excuses.Excuse | None:
         program, failures = self.program, self._failures
@@ -270,9 +273,20 @@ class ComebackCheck:
             f"undo that, or write `may_stay_down: [{self.program.name_in_keys}]`"
         )
 
-    def _violated(self, text: str, at: float, cause: str, *, is_certain: bool = False) -> CheckOutcome:
+    def _violated(
+        self, text: str, at: float, cause: str, *, is_certain: bool = False, exit_digest: str = ""
+    ) -> CheckOutcome:
         name = self.program.name
         sentence = f"{name} did not come back: {text}"
-        finding = Finding("recovery", sentence, at, subject=name, cause=cause, is_certain=is_certain)
+        finding = Finding(
+            "recovery",
+            sentence,
+            at,
+            subject=name,
+            cause=cause,
+            is_certain=is_certain,
+            exit_digest=exit_digest,
+            symptom=self.state.health_failure or self.state.error,
+        )
         key = f"`may_stay_down: [{self.program.name_in_keys}]`"
         return self._claim.violated(with_context(self.facts, finding, [name], key=key))

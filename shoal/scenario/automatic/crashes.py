@@ -15,7 +15,8 @@ from shoal.scenario.automatic.excuses import explanation_of_exit, is_repeated_cr
 from shoal.scenario.automatic.facts import CLOCK_ERROR_S, Facts
 from shoal.scenario.automatic.programs import Program
 from shoal.scenario.automatic.wording import with_context
-from shoal.scenario.results.outcomes import NO_CRASH, CheckOutcome, Claim
+from shoal.scenario.results.failure_ids import digest_of_report
+from shoal.scenario.results.outcomes import NO_CRASH, CheckOutcome, Claim, merge_outcomes
 from shoal.scenario.worlds.exits import FATAL_SIGNALS, STOPPED, ProgramExit
 from shoal.scenario.worlds.transcript import EXITS_MAX
 
@@ -25,6 +26,7 @@ UP_S = 5.0
 """A program that has run for this long counts as up, unless requests or health checks can tell."""
 STARTING_S = 30.0
 """For so long after its first start, a program that nothing probes may still wait for its dependencies."""
+KINDS_MAX = 5
 _WORST_FIRST = ("violated", "unchecked", "waived")
 
 
@@ -43,6 +45,15 @@ def check_no_crash(facts: Facts, program: Program) -> CheckOutcome:
             )
     for state in _WORST_FIRST:
         worst = [end for end, outcome in zip(errors, outcomes, strict=True) if outcome.state == state]
+        if worst and state == "violated":  # one finding for each kind, so that accepting one hides no other
+            kinds: dict[str, list[ProgramExit]] = {}
+            for end in worst:
+                kinds.setdefault(digest_of_exit(end), []).append(end)
+            (merged,) = merge_outcomes(
+                _judge_exit(facts, program, alike, is_starting=alike[0] in at_start)
+                for alike in list(kinds.values())[: KINDS_MAX + len(facts.scenario.accept)]
+            )
+            return merged
         if worst:
             return _judge_exit(facts, program, worst, is_starting=worst[0] in at_start)
     return claim.held()
@@ -84,6 +95,11 @@ def _judge_exit(
     if may_be_result_of_job(facts, program, end):
         return claim.unchecked(describe_unclear_end(program, end))
     return claim.violated(_finding(facts, program, alike, crashed, key))
+
+
+def digest_of_exit(end: ProgramExit) -> str:
+    """Return the part of a failure's id that tells one kind of exit from another."""
+    return digest_of_report(end.code, end.error_report or end.message)
 
 
 def is_fatal_exit(program: Program, end: ProgramExit) -> bool:
@@ -192,5 +208,13 @@ def _is_forbidden_panic(facts: Facts, program: Program, end: ProgramExit) -> boo
 def _finding(facts: Facts, program: Program, exits: Sequence[ProgramExit], text: str, key: str) -> Finding:
     is_certain = any(end.code in FATAL_SIGNALS for end in exits) or is_repeated_crash(facts, exits)
     name = program.name_in_keys
-    finding = Finding("exit", text, exits[0].at, subject=name, cause=exits[0].cause, is_certain=is_certain)
+    finding = Finding(
+        "exit",
+        text,
+        exits[0].at,
+        subject=name,
+        cause=exits[0].cause,
+        is_certain=is_certain,
+        exit_digest=digest_of_exit(exits[0]),
+    )
     return with_context(facts, finding, [program.name], key=f"`{key}: [{name}]`")

@@ -13,7 +13,7 @@ from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.automatic import disturbances
 from shoal.scenario.automatic.crashes import check_no_crash, has_never_started
 from shoal.scenario.automatic.disturbances import ApiRequest, PlayedStep
-from shoal.scenario.automatic.facts import Disturbance, ExpectedEnd, Facts
+from shoal.scenario.automatic.facts import CLOCK_ERROR_S, Disturbance, ExpectedEnd, Facts
 from shoal.scenario.automatic.probes import RecoveryProber
 from shoal.scenario.automatic.programs import Successes, contacts_between_programs, programs_of_run
 from shoal.scenario.automatic.watch_rules import check_never_falls
@@ -61,20 +61,24 @@ class ProgramObserver:
 
     async def finish_workload(self, workload: WorkloadRunner) -> Verdict:
         """Stop a workload mid-run, and return a verdict on whether its operations work after the faults."""
-        prober = self._new_prober(self.scenario().settle_s)
+        prober = self.new_prober(self.scenario().settle_s)
         await prober.watch_containers(only_restarts=True)
-        await workload.stop_and_do_final_reads(self.watches.describe_competing_leaders, self.say)
+        await workload.stop_and_do_final_reads(
+            self.watches.describe_competing_leaders, self.say, self._is_intact
+        )
         outcomes = await prober.try_workload(await self.read_facts(), workload)
         self._of_traffic += outcomes
         return verdict_of(self.parties.attribute_outcomes(outcomes))
 
     async def stop_traffic_and_watch_recovery(self, settle_s: float) -> None:
         """Stop the traffic, and give the system ``settle_s`` seconds to show that it has recovered."""
-        prober, traffic = self._new_prober(settle_s), self.traffic
+        prober, traffic = self.new_prober(settle_s), self.traffic
         workloads, requests = traffic.unfinished_workloads(), traffic.stop_requests()
         if self.parties.tests_programs:
             await prober.watch_containers(only_restarts=True)
-        await traffic.stop_and_do_final_reads(self.watches.describe_competing_leaders, self.say)
+        await traffic.stop_and_do_final_reads(
+            self.watches.describe_competing_leaders, self.say, self._is_intact
+        )
         if self.parties.tests_programs:
             self._of_last_end = await prober.watch_containers()
         else:  # the swarm has its own check of recovery, but that cannot see a request that is wrong
@@ -129,9 +133,24 @@ class ProgramObserver:
         facts = self._facts_from(output)
         suspects = facts.programs_named(finding.operations[-1].client) or frozenset(facts.programs)
         sentence = with_last_error(facts, finding.sentence, suspects)
+        if len(suspects) == 1 and not (facts.callers_of(suspects) or facts.calls_of[min(suspects)]):
+            sentence += f". {min(suspects)} has never talked to another container: check its list of peers"
         return with_context(facts, replace(finding, sentence=sentence), suspects)
 
-    def _new_prober(self, settle_s: float) -> RecoveryProber:
+    async def _is_intact(self, since: float) -> bool:
+        """Return whether no fault has been in force, and no server has been down, since a time."""
+        facts = await self.read_facts()
+        if any(fault.may_last or fault.ended > since + CLOCK_ERROR_S for fault in facts.faults):
+            return False
+        for program in facts.programs.values():
+            last = program.exits[-1] if program.exits else None
+            has_finished = last and not (program.is_server or last.code or last.is_stopped)
+            if last and not has_finished and (last.at > since or not program.is_running):
+                return False
+        return True
+
+    def new_prober(self, settle_s: float) -> RecoveryProber:
+        """Return a prober that gives the programs ``settle_s`` seconds from now."""
         return RecoveryProber(self.testbed, self.docker, self.read_facts, self.say, settle_s)
 
     async def read_facts(self) -> Facts:

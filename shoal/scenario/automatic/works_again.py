@@ -76,9 +76,11 @@ class TrafficCheck:
                 f"{fails}, but might have worked without {excuse.disturbance}: undo that, or write {ALLOW}"
             )
         if not any(self.facts.programs[source].is_running for source in self._senders):
+            has_policy = any(self.facts.programs[source].restart != "no" for source in self._senders)
+            advice = "see its log" if has_policy else "give it `restart: always`"
             return claim.unchecked(
                 f"{name} cannot be tried at the end, because {', '.join(self.sources)} is down: "
-                f"give it `restart: always`, or write {ALLOW}"
+                f"{advice}, or write {ALLOW}"
             )
         if any(self.facts.programs[program].aborted for program in self._reach.dependencies):
             return claim.unchecked(f"{name} does not work again, but the simulation has aborted a program")
@@ -228,6 +230,7 @@ class TrafficCheck:
             cause=f"{self.operation} fail with status {last.status}",
             is_certain=last.status in LASTING_STATUSES,
             is_unknown=last.is_unknown,
+            symptom=said,
         )
         # The fault that began the outage need not be the one that made it last.
         harm = Harm(self._worked_at, last.ended, seen_at=self._broke_at, is_lasting=True)

@@ -1,4 +1,4 @@
-"""Warns in a finding that it may depend on the strict disk model."""
+"""Warns in a finding that it may depend on the strict disk model, or on the very first start."""
 
 from __future__ import annotations
 
@@ -6,8 +6,10 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from shoal.judge.verdict import Finding
+from shoal.scenario.faults.first_start import FirstStart
 from shoal.scenario.faults.record import Fault
 from shoal.scenario.results.causes import harm_of
+from shoal.scenario.results.first_start import with_first_start_files
 
 STRICT = (
     "A power failure before it left a state that needs the strict disk model: "
@@ -15,10 +17,10 @@ STRICT = (
 )
 
 
-def append_disk_fault_remarks(finding: Finding, faults: Iterable[Fault]) -> Finding:
-    """Add a warning if a power failure before the harm has left a state that ext4 may not allow."""
-    until = harm_of(finding).until
-    losses = (loss for fault in faults if fault.began <= until for loss in fault.losses or ())
-    if not any(loss.needs_strict_model() for loss in losses):
-        return finding
-    return replace(finding, sentence=f"{finding.sentence.removesuffix('.')}. {STRICT}")
+def append_disk_fault_remarks(finding: Finding, faults: Iterable[Fault], first_start: FirstStart) -> Finding:
+    """Add a warning if a power failure before the harm has left a state that is rare on a real server."""
+    earlier = [fault for fault in faults if fault.began <= harm_of(finding).until]
+    if any(loss.needs_strict_model() for fault in earlier for loss in fault.losses or ()):
+        finding = replace(finding, sentence=f"{finding.sentence.removesuffix('.')}. {STRICT}")
+    in_time = [fault for fault in earlier if fault.ended is None or fault.ended >= harm_of(finding).since]
+    return with_first_start_files(finding, first_start.files_lost_in(in_time))

@@ -17,15 +17,15 @@ from shoal.scenario.faults.recipe import CommonRecipeFaultGenerator
 from shoal.scenario.faults.recipe_themes import NetworkFaultGenerator, recipe_for_seed
 from shoal.scenario.faults.varied_workloads import with_random_workload_options
 from shoal.scenario.schema import model
+from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of
 from shoal.scenario.schema.targets import has_several_targets, with_one_target_per_step
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variables import variable_values_for_seed
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
-from shoal.scenario.validation.recipe_kinds import disk_model_notes, undrawn_disk_faults
-from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from shoal.scenario.validation.data_folders import has_data_folders
+from shoal.scenario.validation.recipe_kinds import disk_model_notes, undrawn_disk_faults
 
 FIRST_START_PERIOD = 8
 """In the seeds 0, 8, 16 and so on, the files of the first start have not yet reached the disk."""

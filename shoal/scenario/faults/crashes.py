@@ -53,7 +53,9 @@ class CrashInjector:
             facts = error.facts if isinstance(error, StepFailed) else FailureFacts.of_error(error)
             raise StepFailed(str(error), facts) from None
         armed = (
-            await folders.arm_crash_point(step.point, seed, (*self.tried.names, *self.tried.spared)) if step.point else None
+            await folders.arm_crash_point(step.point, seed, (*self.tried.names, *self.tried.spared))
+            if step.point
+            else None
         )
         fault = self.record.record_fault_start(number, step)
         fault.is_armed = armed is not None

@@ -19,6 +19,7 @@ from shoal.scenario.faults.new_address import block_reuse_of_old_addresses, dyna
 from shoal.scenario.faults.record import ROUNDING_S, Fault, FaultHistory
 from shoal.scenario.faults.tried_points import TriedCrashPoints
 from shoal.scenario.schema import model
+from shoal.scenario.worlds.engine_api import with_container_name
 from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import (
     StepFailed,
@@ -227,7 +228,7 @@ class LifecycleStepExecutor:
         else:
             outcome = await self._docker.change_state(name, cast("Verb", type(step).__struct_config__.tag))
         if not is_success_or_unchanged(outcome):
-            raise StepFailed(error_message(outcome), request_failure(outcome))
+            raise StepFailed(with_container_name(error_message(outcome), name), request_failure(outcome))
 
     # -- returning --------------------------------------------------------------------------------
 

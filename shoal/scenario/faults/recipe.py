@@ -27,10 +27,10 @@ from shoal.scenario.faults.drawing import (
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import Pick, RecipeKind, ScenarioChaos
 from shoal.scenario.schema.planned import can_observe_successful_requests, planned_end_of
+from shoal.scenario.schema.roles import is_role
 from shoal.scenario.schema.targets import number_of_targets_to_pick
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.validation.recipe_kinds import hosts_of_data_containers, targets_by_fault_kind
-from shoal.scenario.schema.roles import is_role
 
 SHARES: dict[RecipeKind, float] = {
     "kill": 0.6, "power-failure": 0.5, "crash-point": 0.6, "command": 0.7, "partition": 0.5, "pause": 0.3,

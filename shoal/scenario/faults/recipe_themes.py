@@ -44,7 +44,11 @@ def recipe_for_seed(
 ) -> CommonRecipeFaultGenerator:
     """Return the generator that draws the faults of a seed."""
     reach, network_rate = targets_by_fault_kind(chaos, scenario), NETWORK_RATE
-    if "crash-point" in reach and not any(map(is_role, reach["crash-point"])) and _may_hold_timeline(scenario):
+    if (
+        "crash-point" in reach
+        and not any(map(is_role, reach["crash-point"]))
+        and _may_hold_timeline(scenario)
+    ):
         if seed % SWEEP_PERIOD == 0:
             if seed // SWEEP_PERIOD % 2:  # a power failure can undo the very state that does harm
                 chaos = replace(chaos, without=(*chaos.without, "power-failure"))

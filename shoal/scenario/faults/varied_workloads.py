@@ -14,6 +14,7 @@ from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 
 CLIENT_FACTORS = (1, 1, 2, 3)
+CLIENTS_IN_CLUSTER = (1, 1, 2)
 KEYS = (2, 3, 5, 10)
 APPENDS = (2, 4, 8, 32)
 """The choices for `appends`. Small values cause mostly inserts, and large values mostly updates."""
@@ -53,6 +54,8 @@ def _random_workload_options(spec: ScenarioTraffic, spare_clients: int, rng: ran
     options: dict[str, Any] = {"clients": min(most, spec.clients_per_container * rng.choice(CLIENT_FACTORS))}
     if MODELS[spec.model].judges_isolation:
         options |= {"keys": rng.choice(KEYS), "appends": rng.choice(APPENDS)}
+    elif len(spec.source_containers) > 2:  # each client costs a program start after each kill
+        options["clients"] = min(most, rng.choice(CLIENTS_IN_CLUSTER))
     if spec.has_command("begin"):
         options["pause"] = Seconds(rng.choice(PAUSES_S))
     return {key: value for key, value in options.items() if getattr(spec, key) is None}

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from shoal.judge.by_model.replicas import STAY_APART
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.results.fault_effects import FaultEffect
@@ -191,7 +192,7 @@ class FailureCauseClassifier:
             return DiscountedFinding(finding, "", finding.sentence)
         # No delay excuses a crash or a broken invariant: their grace periods leave troubles out.
         is_certain = finding.is_certain or finding.kind in ("crash", "invariant")
-        is_timeless = is_history and finding.kind != "recovery"
+        is_timeless = is_history and finding.kind != "recovery" and finding.cause != STAY_APART
         for trouble in self.troubles:
             if not is_certain and trouble.may_explain_finding_at(finding.at, is_history=is_timeless):
                 return discount(finding, f"{trouble}: {trouble.remedy}")

@@ -24,6 +24,7 @@ from shoal.scenario.checks.table import run_checks
 from shoal.scenario.compose.outages import ContainerOutageRecorder
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.counter import SystemUnderTest
+from shoal.scenario.faults.first_start import FirstStart
 from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.observers.expectations import count_drops
@@ -44,6 +45,7 @@ from shoal.scenario.play.step_results import (
     report_failed_undo,
     report_step_result,
 )
+from shoal.scenario.results.acceptance import with_accepted_failures
 from shoal.scenario.results.causes import with_cause_from_evidence
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.outcomes import (
@@ -65,6 +67,7 @@ from shoal.scenario.schema.step_keys import node_of, source_of
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
+from shoal.scenario.workload.pace import interval_of_bursts
 from shoal.scenario.workload.traffic import BackgroundTrafficRunner
 from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
@@ -105,6 +108,8 @@ class Run:
         )
         self.executor: StepExecutor = self._create_step_executor()
         self.lifecycle = self.executor.lifecycle
+        self.lifecycle.tried_points.spared = scenario.spare
+        self.first_start = FirstStart(testbed, self.docker)
         self.recovery = SwarmRecoveryCheck(testbed, self.docker, lambda: self.parties.tests_programs)
         self._project = ContainerOutageRecorder(
             testbed, self.docker, self.log.log_progress, self.faults.is_node_unavailable
@@ -112,7 +117,7 @@ class Run:
         self.stalls = StallDetector(testbed, self.docker, self.faults, self.parties, self.log.log_progress)
         self.invariants.readers += self._services.record_snapshot, self.stalls.detect_expired_leases
         self.is_broken = asyncio.Event()
-        """Set once an invariant is violated, or a task of the run has crashed."""
+        """Set once an invariant is violated, a task of the run has crashed, or a seed has failed for good."""
         self.crash: BaseException | None = None
         self._tests_containers = False
         """Whether the user's containers are under test, and not only Shoal's swarm."""
@@ -215,9 +220,12 @@ class Run:
         self.parties.tests_programs |= has_user_programs_under_test(part)
         if part.compose and records_outages:
             await self._project.start_polling(self.tasks)
+        is_paced = self.testbed.has_virtual_time and not is_scripted
         for number, spec in enumerate(part.traffic, len(old.traffic)):
             settle = old.settle if spec.settle is None else spec.settle
-            self.traffic.start(number, replace(spec, settle=settle), self.seed, is_scripted=is_scripted)
+            bursts_s = interval_of_bursts(spec, part, self.seed) if is_paced else None
+            paced = replace(spec, settle=settle, every=Seconds(bursts_s) if bursts_s else spec.every)
+            self.traffic.start(number, paced, self.seed, is_scripted=is_scripted, has_bursts=bool(bursts_s))
         for name, watch in part.watch.items():
             self.watches.start(name, watch, self.tasks)
 
@@ -382,6 +390,8 @@ class Run:
         )
         checked = run_checks(evidence, leave_out)
         outcomes = log.all_outcomes([*checked.outcomes, *self.background.outcomes_of_unfinished_steps()])
+        if any(outcome.verdict.findings for outcome in outcomes):
+            await self.first_start.find_untouched_files()
         outcomes = [self._with_context(outcome, output) for outcome in outcomes]
         result = result_from_observations(evidence, testbed.world, self.seed).with_outcomes(outcomes)
         traffic_names = [spec.name for spec in self.scenario.traffic]
@@ -394,7 +404,7 @@ class Run:
             traffic=traffic_results(traffic_names, self.traffic.samples, effects),
             story=tuple(log.story),
         )
-        return with_cause_from_evidence(result, output.lines)
+        return with_cause_from_evidence(with_accepted_failures(result, self.scenario.accept), output.lines)
 
     def _with_context(self, outcome: CheckOutcome, output: ContainerOutput) -> CheckOutcome:
         """Add the preceding errors, faults and container output to each finding of an outcome."""
@@ -405,7 +415,10 @@ class Run:
         findings = [
             self.automatic.add_context_to_replica_mismatch(finding, output) for finding in verdict.findings
         ]
-        findings = [append_disk_fault_remarks(finding, self.faults.faults.values()) for finding in findings]
+        findings = [
+            append_disk_fault_remarks(finding, self.faults.faults.values(), self.first_start)
+            for finding in findings
+        ]
         findings = [finding_with_recent_output(finding, printed) for finding in findings]
         return outcome.with_verdict(
             Verdict(tuple(findings), verdict.undecided, discounted=verdict.discounted)

@@ -1,7 +1,7 @@
 """Plays a scenario: deploys it, executes each step at its time, and finishes after the last fault ends.
 
 A violated invariant ends the run at once, so that the report ends where the problem is. After a failed
-expectation the run continues.
+expectation the run continues. A seed of the common recipe ends once its failure is certain (early_end.py).
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from shoal.machine import timeouts
 from shoal.scenario.checks.idle_faults import RANDOM_FAULTS_ACT
+from shoal.scenario.checks.rules import check_output_rules
 from shoal.scenario.compose.replicas import unaffected_replica_notes
 from shoal.scenario.docker.client import is_restarting
 from shoal.scenario.docker.set_up import StartProject
@@ -23,6 +24,7 @@ from shoal.scenario.play.background import is_background_step
 from shoal.scenario.play.coverage import measure_coverage
 from shoal.scenario.play.delays import ScheduleDelayTracker, describe_blocking_step, describe_late_faults
 from shoal.scenario.play.deployment import DeploymentResult, deploy
+from shoal.scenario.play.early_end import EarlyEnd
 from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.play.progress import mark_faults_that_hit_working_system
 from shoal.scenario.play.run import Run
@@ -36,10 +38,14 @@ from shoal.scenario.schema.step_keys import container_of, crash_point_of, node_o
 from shoal.scenario.schema.targets import are_simultaneous
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.scenario.validation.data_folders import has_data_folders
+from shoal.scenario.worlds.testbed import Testbed, Unsupported
 
 SLOW_MACHINE = "the machine was busy"
 WAIT_GRACE_S = 2.0
+PROGRESS_S = 0.5
+FIRST_START_S = 1.0
+"""How long the first start of a system takes, if no traffic shows when it works."""
 ELECTION_S = 10.0
 """How long a random fault waits for its role: the fault before it may have removed the leader."""
 
@@ -66,9 +72,11 @@ class TimelinePlayer:
         self._run = run = Run(scenario, testbed, seed, emit, deployment.docker if deployment else None)
         self.parties = run.parties
         self._on_interrupt: Callable[[Result], None] | None = None
+        self._on_progress: Callable[[float, int], None] | None = None
         self._meter = SwarmRecoveryTimer(scenario, testbed, run.faults, run.recovery, run.tasks)
         self._until = scenario.until if isinstance(scenario, ScenarioWithChangedFaults) else {}
         self._selection = ScenarioWithChangedFaults.from_scenario(scenario).selection
+        self._early_end = EarlyEnd(run, ScenarioWithChangedFaults.from_scenario(scenario))
         self._lacks_fault = False
         """Whether the selection has left out a fault so far."""
         self._delays = ScheduleDelayTracker()
@@ -87,6 +95,15 @@ class TimelinePlayer:
     def call_on_interrupt(self, callback: Callable[[Result], None]) -> None:
         """Pass the result so far to ``callback`` if the run is cancelled."""
         self._on_interrupt = callback
+
+    def call_on_progress(self, callback: Callable[[float, int], None]) -> None:
+        """Regularly pass the run's time, and its number of requests and operations, to ``callback``."""
+        self._on_progress = callback
+
+    async def _report_progress(self) -> None:
+        while self._on_progress is not None:
+            self._on_progress(now := self._testbed.now(), self._run.traffic.count_operations())
+            await self._testbed.sleep_until(now + max(PROGRESS_S, now / 100))
 
     async def play(self, until: float = math.inf, project: StartProject | None = None) -> Result:
         """Play the scenario to its end, or to time ``until``."""
@@ -107,7 +124,10 @@ class TimelinePlayer:
             raise
         finally:
             await run.tasks.close()
-        result = self._add_notes_to_result(await run.check_and_build_result(is_cut=not is_whole))
+        # A rule can demand output that the programs have had no time to print.
+        leave_out = check_output_rules if self._early_end.has_failed_program else None
+        result = await run.check_and_build_result(is_cut=not is_whole, leave_out=leave_out)
+        result = self._add_notes_to_result(result)
         return replace(
             result, recoveries=tuple(self._meter.recoveries), coverage=await measure_coverage(run, result)
         )
@@ -163,17 +183,39 @@ class TimelinePlayer:
         run = self._run
         run.log.log_progress("the scenario begins")
         await run.start_observers_and_traffic()
+        run.tasks.start(self._report_progress(), "progress")
+        run.tasks.start(self._early_end.watch(), "early end")
+        if has_data_folders(self._scenario):
+            run.tasks.start(self._await_end_of_first_start(), "first start")
         await self._execute_steps()
         if self._left_out and not any(fault.step.id in self._until for fault in run.faults.faults.values()):
             reason = f"no random fault happened: {self._describe_skipped_late_faults()}"
             run.log.add_outcome(RANDOM_FAULTS_ACT.unchecked(reason))
-        await self._testbed.sleep_until(max(self._scenario.lasts + self._shift_s, self._selection.lasts_s))
+        if not self._early_end.has_wrong_answer:
+            await self._testbed.sleep_until(
+                max(self._scenario.lasts + self._shift_s, self._selection.lasts_s)
+            )
         for fault in run.faults.active_faults():
-            if model.fault_duration_of(fault.step):
+            if model.fault_duration_of(fault.step) and not self._early_end.has_wrong_answer:
                 await run.faults.wait_until_ended(fault)
         run.log.log_progress("the timeline is over, and no fault is left")
         await run.end_faults_and_check()
         await _wait_for_all_tasks(self._meter.measuring)
+
+    async def _await_end_of_first_start(self) -> None:
+        traffic = self._run.traffic
+        if self._scenario.traffic:
+            await (traffic.writes if traffic.workloads else traffic.answers).wait_for_success(-math.inf)
+        else:
+            await self._testbed.sleep_until(FIRST_START_S)
+        await self._end_first_start()
+
+    async def _end_first_start(self) -> None:
+        is_installed = bool(self._scenario.installed or self._selection.is_installed)
+        try:
+            await self._run.first_start.end(self._scenario, is_installed=is_installed)
+        except Unsupported as error:
+            self._run.log.add_outcome(RUN_IS_COMPLETE.unchecked(str(error)))
 
     async def _execute_steps(self) -> None:
         """Execute every step at its time, or as soon as the previous step is done."""
@@ -182,6 +224,8 @@ class TimelinePlayer:
         timeline = self._scenario.timeline
         for numbers in _group_simultaneous_steps(timeline):
             steps = await self._prepare_simultaneous_steps(numbers)
+            if self._early_end.has_wrong_answer:
+                break
             if not steps:
                 continue
             number = numbers[-1]
@@ -233,6 +277,9 @@ class TimelinePlayer:
         began = now()
         is_needed = await run.lifecycle.tried_points.wait_for_turn(written)
         await self._wait_until_targets_are_up(written)
+        if model.is_fault(written):
+            await self._end_first_start()
+            await self._early_end.wait_for_troubled_programs()
         self._shift_s += now() - began
         if not is_needed:
             return None
@@ -279,7 +326,7 @@ class TimelinePlayer:
             if reason and self._until.get(step.id) != math.inf:  # the common recipe promises no times
                 self._why_late[number] = reason
             left_s = round(self._chaos_time_left_s(step), 3)
-            if model.is_fault(step) and number not in self._selection:
+            if model.is_fault(step) and (number not in self._selection or step.id in self._scenario.spare):
                 self._lacks_fault = True
                 self._meter.discard_skipped_fault_step(number)
             elif left_s <= 0:
@@ -299,12 +346,22 @@ class TimelinePlayer:
         run = self._run
         used = container_of(step), source_of(step)
         names = [name for name in run.docker.containers if name in used]
+        # A killed container must be started again before a random fault takes its host away.
+        hosted = [
+            name
+            for name, placed in run.docker.containers.items()
+            if placed.node == node_of(step) and step.id in self._until
+        ]
         nodes = [node_of(step), *(run.docker.containers[name].node for name in names)]
         for fault in run.faults.active_faults():
             away = fault.step
             if fault.is_armed or crash_point_of(step):
                 continue
-            if isinstance(away, model.LifecycleStep) and (away.node or away.container) in (*nodes, *names):
+            if isinstance(away, model.LifecycleStep) and (away.node or away.container) in (
+                *nodes,
+                *names,
+                *hosted,
+            ):
                 # Other steps can be meant to meet a restart, and a command to meet another fault.
                 restarts = isinstance(away, model.RestartStep) and isinstance(step, model.ExecStep)
                 restarts &= not any(

@@ -138,12 +138,17 @@ def with_cause(
     new = replace(old, sentence=sentence, harm=harm)
     if new.harm_seen_at != old.harm_seen_at:
         new = finding_with_recent_output(new, printed)
-    outcomes = []
+    new_output = unusual_output_after_faults(printed, result.faults, harm)
+    return structs.replace(with_first_finding(result, new), new_output=new_output)
+
+
+def with_first_finding(result: Result, new: Finding) -> Result:
+    """Return a failed run's result with a revised version of its first finding."""
+    old, outcomes = result.verdict.findings[0], []
     for outcome in result.checks:
         findings = tuple(new if finding == old else finding for finding in outcome.verdict.findings)
         outcomes.append(structs.replace(outcome, verdict=replace(outcome.verdict, findings=findings)))
-    new_output = unusual_output_after_faults(printed, result.faults, harm)
-    return structs.replace(result.with_outcomes(outcomes), new_output=new_output)
+    return result.with_outcomes(outcomes)
 
 
 def damaging_crash_of(result: Result) -> Suspect | None:

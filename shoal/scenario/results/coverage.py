@@ -48,6 +48,10 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
             untried=_union(self.untried, other.untried),
         )
 
+    def untried_lines(self) -> list[str]:
+        """Return the lines with which a summary begins if a declared fault could not happen."""
+        return [f"Not tried: {sentence}." for sentence in self.untried]
+
     def summary_lines(self) -> Iterator[str]:
         """Yield the sentences for the summary of a search."""
         if self.seen_points:

@@ -11,6 +11,7 @@ from shoal.judge.verdict import Finding, Harm, Verdict
 from shoal.judge.verdict import Line as Line
 from shoal.scenario.results.assertions import Assertion
 from shoal.scenario.results.coverage import Coverage
+from shoal.scenario.results.failure_ids import failure_id
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.guest_run import GuestRun
 from shoal.scenario.results.outcomes import CheckOutcome, merge_outcomes, verdict_of
@@ -139,6 +140,26 @@ class SwarmRecoveryMeasurement(msgspec.Struct, frozen=True, kw_only=True):
     """If not, ``after_s`` does not say that containers reach each other."""
 
 
+class AcceptedFailure(msgspec.Struct, frozen=True, kw_only=True):
+    """A failure that has happened, and whose id the user has accepted."""
+
+    id: str
+    text: str
+    subject: str
+    at: float
+    ends_the_run: bool
+    """Whether it has left no working system whose data could be judged."""
+    follows_first_start: bool = False
+
+
+class Detour(msgspec.Struct, frozen=True, kw_only=True):
+    """What a seed has left out to get past accepted failures."""
+
+    spared: tuple[str, ...] = ()
+    """Further entries for the scenario's `spare`."""
+    is_installed: bool = False
+
+
 class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one run."""
 
@@ -199,6 +220,9 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The first difference, if the seed failed and gave another run when it was played again."""
     guest: GuestRun | None = None
     """What a replay compares, if the run was played to its end in the guest kernel."""
+    accepted: tuple[AcceptedFailure, ...] = ()
+    """The accepted failures, with those of the seed's earlier runs."""
+    detour: Detour | None = None
 
     def with_outcomes(self, outcomes: Iterable[CheckOutcome]) -> Result:
         """Return the result with these outcomes in place of its own, and with the verdict that follows."""
@@ -241,7 +265,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
         worst = min(
             self.workloads, key=lambda workload: (not workload.verdict.findings, bool(workload.verdict))
         )
-        if worst.verdict.word == self.verdict.word:
+        if self.passed or worst.verdict.word == self.verdict.word:
             return worst.sentence
         return f"{self.failures[0].sentence.splitlines()[0]}; {worst.sentence}"
 
@@ -275,6 +299,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
             "failures": [
                 {"kind": finding.kind, "name": finding.subject, "at": finding.at, "text": finding.sentence}
                 | {key: msgspec.to_builtins(getattr(finding, key)) for key in evidence}
+                | {"id": failure_id(finding) if self.verdict.findings else None}
                 | {"harm": _harm_as_json(finding.harm) if finding.harm else None}
                 for finding in self.failures
             ],

@@ -124,6 +124,7 @@ class WorkloadVerdictInputs(msgspec.Struct, frozen=True, kw_only=True):
     may_differ: bool = False
     not_recovered: tuple[tuple[str, float], ...] = ()
     """The finding of the rule `recovery`, with its time."""
+    is_intact: bool = False
     is_excused: bool = False
     """Whether a problem of Shoal or of the machine can explain the workload's findings."""
 

@@ -325,7 +325,7 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """The data folders of each Compose service, in the same format as a container's `data` key."""
     installed: bool | None = None
     """With true, the files of the first start reach the disk before the first fault, as in a system that was
-    installed some time ago. By default, this holds for seven seeds in eight with `chaos`, and never without."""
+    installed some time ago. By default, this holds only with `chaos`, for seven seeds in eight."""
     networks: dict[str, ScenarioNetwork] = {}
     """The networks that exist before the timeline starts."""
     containers: dict[str, ScenarioContainer] = {}

@@ -23,6 +23,10 @@ class FaultSelection(Struct, frozen=True):
     bits: bytes = b"\xff" * SELECTION_BYTES
     lasts_s: float = 0.0
     """The least length of the timeline. Without a fault, the waits for the system end sooner."""
+    known_exit: str = "-" * 8
+    """The digest of an exit that has been fatal with all faults, so that this run need not wait to see."""
+    is_installed: bool = False
+    """Whether the files of the first start reach the disk, whatever the scenario says."""
 
     @classmethod
     def of(cls, steps: Iterable[int], lasts_s: float = 0.0) -> FaultSelection:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum
@@ -11,6 +10,7 @@ from typing import Literal, TypeAlias
 from shoal.advice.suggestions import suggested_command
 from shoal.node.runtime import catalogue
 from shoal.scenario.schema import model
+from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.fault_steps import ClockSkewStep, StoreMemberLostStep
 from shoal.scenario.schema.injections import skews_only_host_clocks

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from msgspec.structs import replace
+
 from shoal.scenario.schema.chaos_kinds import RecipeKind, ScenarioChaos
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.roles import busiest_candidates, is_role

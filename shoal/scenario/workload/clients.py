@@ -22,13 +22,14 @@ from shoal.scenario.results.workload_result import OperationResult, WorkloadResu
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload.checkups import CheckupReader
 from shoal.scenario.workload.operations import NEW_KEY, Client, OperationRunner
+from shoal.scenario.workload.pace import Pace
 from shoal.scenario.workload.programs import (
     ClientStartThrottle,
     ExecPerOperationClient,
     PersistentClientProcess,
 )
 from shoal.scenario.workload.recording import WorkloadRecording
-from shoal.scenario.workload.settling import ROUND_S, FinalReadRunner, Unsettled
+from shoal.scenario.workload.settling import ROUND_S, FinalReadRunner, IsIntact, Unsettled
 from shoal.scenario.workload.verdict import judge_workload
 from shoal.scenario.worlds.testbed import Testbed
 
@@ -57,6 +58,7 @@ class WorkloadRunner:
         self.spec = spec
         self.is_scripted = False
         """Whether a script finishes it, and judges its result."""
+        self.pace = Pace(spec.every_s, spec.client_count)
         self._testbed, self._docker, self._faults, self._tasks = testbed, docker, faults, tasks
         self._rng = random.Random(seed)
         self._model = model = spec.create_workload_model(self._rng)
@@ -82,6 +84,11 @@ class WorkloadRunner:
     def is_finished(self) -> bool:
         """Whether the workload has stopped and completed its final reads."""
         return self._is_over.is_set()
+
+    @property
+    def is_stopping(self) -> bool:
+        """Whether the clients have been told to stop."""
+        return self._is_stopping.is_set()
 
     @property
     def is_in_checkup(self) -> bool:
@@ -123,7 +130,9 @@ class WorkloadRunner:
             for client in self._clients.values():
                 client.program.close()
 
-    async def stop_and_do_final_reads(self, unsettled: Unsettled, say: Callable[[str], None]) -> None:
+    async def stop_and_do_final_reads(
+        self, unsettled: Unsettled, say: Callable[[str], None], is_intact: IsIntact | None = None
+    ) -> None:
         """Stop the clients, and do the final reads.
 
         If the workload has a `recovery` time limit, first wait for a write to succeed after the last fault.
@@ -137,7 +146,7 @@ class WorkloadRunner:
             settling = FinalReadRunner(
                 self._recording, self._operations, readers, self._testbed, self._docker
             )
-            self._recording.ending = await settling.read_final_state(unsettled, say)
+            self._recording.ending = await settling.read_final_state(unsettled, say, is_intact)
         self._is_over.set()
 
     def judge_operations(self) -> WorkloadResult:
@@ -193,10 +202,10 @@ class WorkloadRunner:
         spec = self.spec
         place = number // len(spec.source_containers) + 1
         name = f"{container}/{place}" if spec.clients_per_container > 1 or spec.readers else container
-        client, every_s = self._get_or_create_client(name, container), spec.every_s
-        at = self._testbed.now() + every_s * number / spec.client_count
+        client = self._get_or_create_client(name, container)
+        at = self.pace.first_time(number, self._testbed.now())
         while await self._wait_until_next_operation(at):
-            at = max(at + every_s, self._testbed.now())
+            at = self.pace.next_time(at, self._testbed.now())
             if (
                 hanging := client.program.count_abandoned_processes()
             ) and hanging >= OPEN_MAX // all_clients():

@@ -137,7 +137,9 @@ def _judge_stored_workload(
         tuple(Finding("recovery", *failure, (), kept.name) for failure in basis.not_recovered)
     )
     if basis.has_final_reads:
-        recording.ending = FinalState(settle_s=basis.settle_s, down=basis.down, unsettled=basis.unsettled)
+        recording.ending = FinalState(
+            settle_s=basis.settle_s, down=basis.down, unsettled=basis.unsettled, is_intact=basis.is_intact
+        )
     result = judge_workload(recording)
     # The run knew more than its history: a fault that came too early, or a host that stalled.
     note = ExportedRunMetadata(undecided=kept.undecided, is_excused=basis.is_excused)

@@ -14,6 +14,8 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Hashable, Sequence
 from typing import TypeAlias
 
+from msgspec.structs import replace
+
 from shoal.judge.by_model.replicas import ReplicaReadComparison, could_falsely_appear_caught_up
 from shoal.judge.by_model.table import JUDGES
 from shoal.judge.by_model.terms import FinalState
@@ -25,12 +27,14 @@ from shoal.scenario.workload.recording import WorkloadRecording
 from shoal.scenario.worlds.testbed import Testbed
 
 ROUND_S = 0.5
-"""The pause between two rounds of final reads."""
+"""The first pause between two rounds of final reads. It grows while they show no progress."""
 MARKERS = 3
 """How many marker writes go through each container. A replica that drops writes can drop a marker."""
 
 Unsettled: TypeAlias = Callable[[], Awaitable[str]]
 """Returns why the system is not in its final state yet, or ""."""
+IsIntact: TypeAlias = Callable[[float], Awaitable[bool]]
+"""Returns whether all servers have run, and no fault was in force, from this time on."""
 
 
 class FinalReadRunner:
@@ -51,9 +55,13 @@ class FinalReadRunner:
         self._keys = self._model.keys_for_final_reads(recording.operations)
         self._history = [operation.to_judge_operation() for operation in recording.operations]
 
-    async def read_final_state(self, unsettled: Unsettled, say: Callable[[str], None]) -> FinalState | None:
+    async def read_final_state(
+        self, unsettled: Unsettled, say: Callable[[str], None], is_intact: IsIntact | None
+    ) -> FinalState | None:
         """Do the final reads, and return the system's final state; None if the history cannot be judged."""
         final, ending = await self._repeat_final_reads(unsettled, say)
+        if is_intact is not None and len(final.group_replicas_by_state()) > 1:
+            ending = replace(ending, is_intact=await is_intact(self._testbed.now() - self._settle_s))
         if self._needs_replication_markers(final, ending):
             say(f"the replicas still differ: they have {self._settle_s:g} s to show a marker")
             if await self._write_replication_markers(final):
@@ -67,7 +75,7 @@ class FinalReadRunner:
 
         Give up once the reads have made no progress for the workload's recovery time (`settle`).
         """
-        deadline, fewest, has_said = self._testbed.now() + self._settle_s, math.inf, False
+        deadline, fewest, has_said = self._testbed.now() + self._settle_s, (math.inf, math.inf), False
         while True:
             if len(self._keys) > 1:  # only the last round is judged, and each can have thousands of reads
                 del self._recording.operations[len(self._history) :]
@@ -79,15 +87,20 @@ class FinalReadRunner:
             )
             is_whole = bool(final.answers) and down == final.unanswered and not ending.unsettled
             now, lacking = self._testbed.now(), sum(missing.number for missing in final.missing.values())
-            if is_whole and lacking < fewest:
-                deadline, fewest = now + self._settle_s, lacking
+            if is_whole and (distance := (lacking, final.count_differences())) < fewest:
+                deadline, fewest = now + self._settle_s, distance
             is_settled = is_whole and not lacking and len(final.group_replicas_by_state()) == 1
             if is_settled or began >= deadline or self._recording.cannot_be_judged:
                 return final, ending
             if is_whole and lacking and not has_said:
                 say(f"the final reads lack writes: they have {self._settle_s:g} s to catch up (`settle`)")
                 has_said = True
-            await self._testbed.sleep_until(now + ROUND_S)
+            await self._wait_for_next_round(deadline)
+
+    async def _wait_for_next_round(self, deadline: float) -> None:
+        now = self._testbed.now()
+        without_progress_s = now - (deadline - self._settle_s)
+        await self._testbed.sleep_until(max(now + ROUND_S, min(deadline, now + without_progress_s / 4)))
 
     def _needs_replication_markers(self, final: ReplicaReadComparison, ending: FinalState) -> bool:
         """Return whether to write extra values (markers) to find out why some replicas lack writes.
@@ -177,7 +190,7 @@ class FinalReadRunner:
             lacking = sum(missing.number for missing in later.missing.values())
             if began >= deadline or not (lacking or later.unanswered):
                 return
-            await self._testbed.sleep_until(self._testbed.now() + ROUND_S)
+            await self._wait_for_next_round(deadline)
 
     async def _read_from_all_containers(
         self, clients: Sequence[Client], phase: Phase

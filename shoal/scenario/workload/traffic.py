@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+import random
 from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
@@ -14,7 +15,7 @@ from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.results.result import Sample
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload.clients import WorkloadRunner
-from shoal.scenario.workload.settling import Unsettled
+from shoal.scenario.workload.settling import IsIntact, Unsettled
 from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 from shoal.scenario.worlds.testbed import Outcome, Testbed, command_failure
 
@@ -105,7 +106,15 @@ class BackgroundTrafficRunner:
         self._left_out: dict[int, int] = {}
         self._sending: dict[int, ScenarioTraffic] = {}
 
-    def start(self, number: int, spec: ScenarioTraffic, seed: int = 0, *, is_scripted: bool = False) -> None:
+    def start(
+        self,
+        number: int,
+        spec: ScenarioTraffic,
+        seed: int = 0,
+        *,
+        is_scripted: bool = False,
+        has_bursts: bool = False,
+    ) -> None:
         """Start the periodic requests or the workload of one `traffic` entry in the background.
 
         Set ``is_scripted`` if a user's script will stop the workload, so that ``stop_and_do_final_reads``
@@ -119,11 +128,17 @@ class BackgroundTrafficRunner:
             spec, self._testbed, self._docker, self._faults, self._tasks, f"{seed}/traffic/{number}"
         )
         workload.is_scripted = is_scripted
+        if has_bursts:
+            workload.pace.rng = random.Random(f"{seed}/bursts/{number}")
         workload.make_name_unique([other for other in self.workloads if not other.is_finished])
         self.workloads.append(workload)
         self._tasks.start(
             workload.run_clients(self.client_count, self.writes.record_success), f"traffic {number}"
         )
+
+    def count_operations(self) -> int:
+        """Count the recorded requests, and the operations of all workloads."""
+        return len(self.samples) + sum(len(load.recording_so_far.operations) for load in self.workloads)
 
     def client_count(self) -> int:
         """Count the clients of all workloads that still run."""
@@ -157,7 +172,10 @@ class BackgroundTrafficRunner:
             await self._testbed.sleep_until(begun + count * spec.every_s)
 
     async def stop_and_do_final_reads(
-        self, unsettled: Unsettled, say: Callable[[str], None] = lambda _: None
+        self,
+        unsettled: Unsettled,
+        say: Callable[[str], None] = lambda _: None,
+        is_intact: IsIntact | None = None,
     ) -> None:
         """Stop all traffic, and let the workloads do their final reads.
 
@@ -165,7 +183,10 @@ class BackgroundTrafficRunner:
         """
         self.stop_requests()
         await asyncio.gather(
-            *(workload.stop_and_do_final_reads(unsettled, say) for workload in self.unfinished_workloads())
+            *(
+                workload.stop_and_do_final_reads(unsettled, say, is_intact)
+                for workload in self.unfinished_workloads()
+            )
         )
         for number, spec in [*self._limited.items()]:
             while self._open[number]:

@@ -34,7 +34,7 @@ def judge_workload(recording: WorkloadRecording) -> WorkloadResult:
     confirmed = len(confirmed_writes(recording.operations))
     history, terms, ending = build_judge_inputs(spec.model, recording.operations, basis)
     judged = judge(spec.model, history, terms, ending)
-    findings = [_as_scenario_finding(finding, recording.name) for finding in judged.headlines]
+    findings = [_as_scenario_finding(finding, recording.name, judged) for finding in judged.headlines]
     findings += (_with_start_of_outage(finding, recording) for finding in recording.recovery.findings)
     undecided = list(_undecided_reasons(recording, confirmed))
     if ending is not None or not undecided:  # else the judge only repeats that the history is too short
@@ -67,7 +67,17 @@ def judge_workload(recording: WorkloadRecording) -> WorkloadResult:
         notes=tuple(notes),
         basis=basis,
     )
-    return with_isolation_anomalies(result, judged.isolation, terms.isolation)
+    return _with_anomalies_as_cause(with_isolation_anomalies(result, judged.isolation, terms.isolation))
+
+
+def _with_anomalies_as_cause(result: WorkloadResult) -> WorkloadResult:
+    """Make the forbidden anomalies part of the findings' ids, so that accepting some hides no others."""
+    names = " ".join(sorted({anomaly.name for anomaly in result.anomalies if anomaly.is_forbidden}))
+    findings = tuple(
+        dataclasses.replace(finding, cause=names) if finding.judged_as == "anomaly" else finding
+        for finding in result.verdict.findings
+    )
+    return replace(result, verdict=dataclasses.replace(result.verdict, findings=findings))
 
 
 def _summary_sentence(recording: WorkloadRecording, judged: ModelVerdict, undecided: Sequence[str]) -> str:
@@ -109,15 +119,24 @@ def build_judge_inputs(
     return (
         history,
         terms,
-        FinalState(settle_s=basis.settle_s, down=basis.down, unsettled=basis.unsettled, said=said),
+        FinalState(
+            settle_s=basis.settle_s,
+            down=basis.down,
+            unsettled=basis.unsettled,
+            said=said,
+            is_intact=basis.is_intact,
+        ),
     )
 
 
-def _as_scenario_finding(finding: Finding, name: str) -> Finding:
+def _as_scenario_finding(finding: Finding, name: str, judged: ModelVerdict) -> Finding:
     """Convert a finding of the judge into a scenario's finding about the workload ``name``."""
     if finding.kind == "replicas differ":
         return dataclasses.replace(finding, subject=name)
-    return dataclasses.replace(finding, kind="traffic", subject=name, judged_as=finding.kind)
+    # One finding stands for all wrong answers, so accepting it must not hide an answer of another kind.
+    kinds = {other.kind for other in judged.verdict.findings} - {other.kind for other in judged.headlines}
+    cause = " ".join(sorted(kinds))
+    return dataclasses.replace(finding, kind="traffic", subject=name, judged_as=finding.kind, cause=cause)
 
 
 def _with_start_of_outage(finding: Finding, recording: WorkloadRecording) -> Finding:
@@ -142,6 +161,7 @@ def _collect_verdict_inputs(recording: WorkloadRecording) -> WorkloadVerdictInpu
         has_final_reads=ending is not None,
         down=ending.down if ending else (),
         unsettled=ending.unsettled if ending else "",
+        is_intact=bool(ending and ending.is_intact),
         may_differ=bool(spec.may_differ),
         not_recovered=tuple((finding.sentence, finding.at) for finding in recording.recovery.findings),
     )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Awaitable, Callable, Sequence
 from urllib.parse import quote, urlencode
 
@@ -41,13 +42,18 @@ def response_body_or_raise(status: int, data: bytes) -> bytes:
     raise EngineApiError(message, status)
 
 
+def with_container_name(text: str, container: str) -> str:
+    """Put a container's name into the Engine API's error about it, which has its id of 64 characters."""
+    return re.sub(r"(?<=ontainer )[0-9a-f]{64}\b", lambda _: container, text)
+
+
 async def execute(send: Send, container: str, command: Sequence[str]) -> Outcome:
     """Run a command; return its exit code, or -1 if it has none, and its output. Raises EngineApiError."""
     spec = {"Cmd": command, "AttachStdout": True, "AttachStderr": True}
     try:
         created = response_body_or_raise(*await send("POST", f"/containers/{quote(container)}/exec", spec))
     except EngineApiError as error:
-        raise CommandNotStarted(str(error), error.status) from None
+        raise CommandNotStarted(with_container_name(str(error), container), error.status) from None
     identity = json.loads(created)["Id"]
     output = response_body_or_raise(*await send("POST", f"/exec/{identity}/start?systemerr=1", {}))
     status, ended = await send("GET", f"/exec/{identity}/json", None)
@@ -66,11 +72,12 @@ def interactive_exec_request(container: str, command: Sequence[str]) -> tuple[st
     return "POST", f"/containers/{quote(container)}/exec", spec
 
 
-def parse_exec_id(created: Outcome) -> str:
+def parse_exec_id(created: Outcome, container: str) -> str:
     """Return the id from the response to a request that creates an exec. Raises EngineApiError."""
     if created.code < 0:
         raise CommandNotStarted(created.text)
-    return str(json.loads(response_body_or_raise(created.code, created.text.encode()))["Id"])
+    text = with_container_name(created.text, container)
+    return str(json.loads(response_body_or_raise(created.code, text.encode()))["Id"])
 
 
 async def logs(send: Send, container: str, **options: int) -> Outcome:

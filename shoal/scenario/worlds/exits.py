@@ -33,6 +33,8 @@ class ProgramExit(NamedTuple):
     last_line: str = ""
     is_unhealthy: bool = False
     """Whether the swarm has ended it because its health check failed."""
+    error_report: str = ""
+    """The whole line of ``message``, with the lines around it that belong to the same error."""
 
     @property
     def ran_s(self) -> float:

@@ -1,10 +1,12 @@
 """Finds the line of a program's output that says best what went wrong.
 
-The choice depends on words, so the line is only for quoting, and must not decide a verdict.
+The choice depends on words, so the line is only for quoting and for telling failures apart. What it says must
+not decide a verdict.
 """
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Sequence
 
@@ -15,6 +17,10 @@ LINES_MAX = 400
 LENGTH_MAX = 200
 BURST_S = 2.0
 """The lines within this time before a program's last line are searched for the reason of its exit."""
+REPORT_LINES_MAX, REPORT_LINE_MAX, REPORT_LENGTH_MAX, FRAMES_MAX = 20, 2000, 8000, 3
+REPORT_WORDS_MIN = 7
+SAME_REPORT_S = 0.5
+_WORD = re.compile(r"\b[^\W\d]{2,}\b")
 _STACK_FRAME = re.compile(r'\s+(at |File "|raise |\.\.\. \d+ more)|\t|[\w./*()]+\(.*\)$')
 _ERRORS = (
     re.compile(
@@ -65,3 +71,24 @@ def line_explaining_exit(lines: Sequence[tuple[float, str]]) -> str:
     last_at, last_line = lines[-1]
     error = last_error([line for at, line in lines if at >= last_at - BURST_S])
     return error or without_terminal_codes(last_line)[:LENGTH_MAX]
+
+
+def report_around(message: str, lines: Sequence[tuple[float, str]]) -> str:
+    """Return the line that holds ``message``, with the neighbours that tell its error from others.
+
+    Those are stack frames and further error lines. A short line, such as "Aborting", also gets the lines
+    before it.
+    """
+    texts = [without_terminal_codes(line[:REPORT_LINE_MAX]) for at, line in lines]
+    found = [number for number, text in enumerate(texts) if message in text]
+    if not found:
+        return message
+    first = last = found[-1]
+    while first > max(0, last - REPORT_LINES_MAX) and lines[first - 1][0] >= lines[last][0] - SAME_REPORT_S:
+        is_short = sum(len(_WORD.findall(text)) for text in texts[first : last + 1]) < REPORT_WORDS_MIN
+        previous = texts[first - 1]
+        if not (is_short or previous[:1].isspace() or last_error([previous])):
+            break
+        first -= 1
+    frames = itertools.takewhile(lambda text: text[:1].isspace(), texts[last + 1 : last + 1 + FRAMES_MAX])
+    return "\n".join([*texts[first : last + 1], *frames])[-REPORT_LENGTH_MAX:]

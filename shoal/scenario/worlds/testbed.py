@@ -242,6 +242,7 @@ class Testbed(HostController, Protocol):
     """"simulated" or "live"."""
     can_stall: bool
     """Whether hosts can stop running without a fault, as on a busy machine."""
+    has_virtual_time: bool
     avoids_polling: bool
     """Whether requests to hosts are expensive, as in the guest kernel, so that observers should send few."""
 

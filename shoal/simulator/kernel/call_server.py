@@ -6,14 +6,12 @@ until an event or the deadline. The response carries the new time, received data
 
 from __future__ import annotations
 
-from shoal.simulator.kernel.crash_points import DataFolderWatch
-from dataclasses import field
 import asyncio
 import errno
 import marshal
 import os
 from collections.abc import Callable, Coroutine
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal
 
 import msgspec
@@ -25,6 +23,7 @@ from shoal.simulator.kernel import calls, container_files, hang
 from shoal.simulator.kernel.calls import MESSAGE_BYTES_MAX, AnyCall
 from shoal.simulator.kernel.channel_table import IoChannelTable
 from shoal.simulator.kernel.channels import Data, DnsLookupChannel, StdinChannel
+from shoal.simulator.kernel.crash_points import DataFolderWatch
 from shoal.simulator.kernel.disk import HEALTHY, DiskFault
 from shoal.simulator.kernel.fork_server import ProgramProcess
 from shoal.simulator.kernel.inodes import VirtualInodeTable
@@ -200,7 +199,7 @@ class SyscallServer:
 
         Return the calls that were held back, if the kill does not come.
         """
-        held = []
+        held: list[calls.EarlierCall] = []
         for call in queued:
             if isinstance(call, calls.Resized | calls.Synced | calls.Opened):
                 self._execute_call(call)

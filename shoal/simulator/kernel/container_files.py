@@ -9,8 +9,6 @@ The directories survive a crash of the simulated host, except for unsynced chang
 
 from __future__ import annotations
 
-from shoal.simulator.kernel.durability import UndoneChanges
-from urllib.parse import unquote
 import errno
 import os
 import random
@@ -20,12 +18,13 @@ from collections.abc import Callable, Collection, Iterator, Mapping, MutableMapp
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from shoal.linux import syscalls
 from shoal.node.model.mount import MountPoint
 from shoal.node.model.torn_files import FileSizesSinceSync
 from shoal.node.programs.files import DirectoryOrWhiteoutMarker, InMemoryFileSystem
+from shoal.simulator.kernel.durability import UndoneChanges
 from shoal.simulator.kernel.durable_folder import FolderSyncTracker
 from shoal.simulator.kernel.fd_in_root import ChrootedFileDescriptor
 from shoal.simulator.kernel.folders import chown_to_program_user

@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-from shoal.simulator.kernel.crash_points import DataFolderWatch
-from shoal.simulator.kernel.durability import UndoneChanges
-from shoal.simulator.kernel.container_files import DirectoryBackedFiles
-from shoal.node.model.mount import DATA_LABEL
 import random
 import tempfile
 from collections.abc import Callable, Sequence
@@ -14,8 +10,11 @@ from pathlib import Path
 
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.container import ContainerRecord
+from shoal.node.model.mount import DATA_LABEL
 from shoal.node.programs.files import InMemoryFileSystem
-from shoal.simulator.kernel.container_files import BindMount, ContainerDirectoryManager
+from shoal.simulator.kernel.container_files import BindMount, ContainerDirectoryManager, DirectoryBackedFiles
+from shoal.simulator.kernel.crash_points import DataFolderWatch
+from shoal.simulator.kernel.durability import UndoneChanges
 from shoal.simulator.kernel.folders import remove
 from shoal.simulator.kernel.fork_server import ForkServer
 from shoal.simulator.kernel.inodes import VirtualInodeTable

@@ -18,10 +18,10 @@ from shoal.simulator.kernel.durability import (
     Content,
     Entry,
     FileTree,
+    UndoneChanges,
     apply_directory_entry_changes,
     files_after_power_failure,
     find_undone_changes,
-    UndoneChanges,
 )
 from shoal.simulator.kernel.fd_in_root import ChrootedFileDescriptor
 

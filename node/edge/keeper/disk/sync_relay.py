@@ -11,15 +11,14 @@ queues behind another sync. A power failure waits for it (shoal/cluster/live/nod
 
 from __future__ import annotations
 
-import socket
-from contextlib import contextmanager, suppress
-from collections.abc import Iterator
 import errno
 import os
 import queue
+import socket
 import threading
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from shoal.linux import held_syncs
@@ -62,7 +61,7 @@ def request_sync(node: Path, timeout_s: float) -> None:
 
 
 def relay_sync_calls(listener: int, requests: socket.socket, volumes: Path) -> None:
-    """Serve the sync calls of the seccomp ``listener``, and ``requests``, forever. A failure ends the process."""
+    """Serve the sync calls of the seccomp ``listener``, and ``requests``. A failure ends the process."""
 
     waiting: queue.SimpleQueue[held_syncs.BlockedSyncCall] = (
         queue.SimpleQueue()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
 
 from ....model.changed_names import describe_changed_names
 from .inodes import Inode, VolumeInodeManager
@@ -31,5 +30,3 @@ def describe_undone_calls(inodes: VolumeInodeManager, log: UndoLog, found: dict[
             calls.append(f"the truncation of {path}" if left.size > size else f"a write to {path}")
     owned = (inodes.relative_path_of(found[number]) for number in log.owners)
     return calls + [f"the chmod or chown of {path}" for path in owned if path]
-
-

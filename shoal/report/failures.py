@@ -1,0 +1,92 @@
+"""Describes the failures that follow the first finding of a scenario, and those that are accepted."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from shoal.judge.values import counted
+from shoal.judge.verdict import Verdict
+from shoal.scenario.results.acceptance import may_follow_from_outage
+from shoal.scenario.results.failure_ids import OF_A_MEMBER, failure_id
+from shoal.scenario.results.result import Result
+
+IDS_SHOWN = 5
+
+
+def without_consequences(result: Result) -> Verdict:
+    """Return the part of a run's verdict that its summary prints in full.
+
+    With random faults, that is the first finding. Otherwise only what an outage explains is left out.
+    """
+    verdict = result.verdict
+    if not verdict.findings:
+        return verdict
+    first, *later = verdict.findings
+    if result.coverage is not None:
+        return Verdict((first,))
+    if first.kind not in OF_A_MEMBER:
+        return verdict
+    others = [
+        finding
+        for finding in later
+        if not may_follow_from_outage(finding) and failure_id(finding) != failure_id(first)
+    ]
+    excuses = tuple(entry.reason for entry in verdict.discounted)
+    return replace(verdict, findings=(first, *others), undecided=excuses)
+
+
+def consequence_and_id_lines(result: Result, shown: Verdict) -> Iterator[str]:
+    """Yield a line that counts what ``shown`` leaves out of a failed run's verdict, and a line of ids."""
+    verdict = result.verdict
+    if not verdict.findings:
+        return
+    parts = []
+    if failures := len(verdict.findings) - len(shown.findings):
+        parts.append(counted(failures, "more failure"))
+    if len(verdict.undecided) > len(shown.undecided):
+        unchecked = sum(bool(check.verdict.undecided) for check in result.checks)
+        parts.append(counted(unchecked, "unfinished check"))
+    if parts:
+        yield f"With it came {' and '.join(parts)}: --json has all"
+    first, *others = dict.fromkeys(map(failure_id, verdict.findings))
+    yield f"If you know this failure, go past it with --accept {first}"
+    if others:
+        yield f"The ids of the other failures: {', '.join(others[:IDS_SHOWN])}"
+
+
+@dataclass(slots=True)
+class AcceptanceTally:
+    """Counts how often the failures with the accepted ``ids`` have happened."""
+
+    ids: Sequence[str] = ()
+    _times: Counter[str] = field(default_factory=Counter)
+    _texts: dict[str, str] = field(default_factory=dict)
+    _detours: int = 0
+
+    def count_run(self, result: Result) -> None:
+        """Count the accepted failures of a seed."""
+        for failure in result.accepted:
+            self._times[failure.id] += 1
+            self._texts.setdefault(failure.id, failure.text)
+        self._detours += result.detour is not None
+
+    def summary_lines(self) -> Iterator[str]:
+        """Yield a line for each accepted id."""
+        for accepted in self.ids:
+            if times := self._times[accepted]:
+                yield f"Accepted {counted(times, 'time')}: {accepted}, {self._texts[accepted]}"
+            else:
+                yield f"Accepted, but not seen: {accepted}"
+        if self._detours:
+            seeds = counted(self._detours, "seed")
+            yield f"To judge the data, Shoal played {seeds} again without the faults that led there."
+
+    def as_json(self) -> list[dict[str, Any]]:
+        """Return each accepted id with its count, and with the text of its first failure."""
+        return [
+            {"id": accepted, "count": self._times[accepted], "text": self._texts.get(accepted, "")}
+            for accepted in self.ids
+        ]

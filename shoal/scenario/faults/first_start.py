@@ -1,0 +1,67 @@
+"""Ends the first start of a system: its files either reach the disk, or are remembered as being at risk.
+
+Many programs write a few files once, such as an id or a configuration, and never sync them. The kernel writes
+them back within half a minute, so only a power failure in that time can lose them.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from fnmatch import fnmatchcase
+
+from shoal.node.errors import NodeError
+from shoal.scenario.docker.client import DockerClient
+from shoal.scenario.faults.record import Fault
+from shoal.scenario.schema.model import KillStep, Scenario
+from shoal.scenario.validation.recipe_kinds import container_has_data_folder
+from shoal.scenario.worlds.testbed import Testbed, Unsupported
+
+
+class FirstStart:
+    """Knows which files of the data folders were written only by the first start."""
+
+    def __init__(self, testbed: Testbed, docker: DockerClient) -> None:
+        self._testbed, self._docker = testbed, docker
+        self._has_ended = False
+        self._calls: dict[str, Counter[str]] = {}
+        """By container and file pattern: the number of disk calls until the end of the first start."""
+        self._untouched: dict[str, list[str]] = {}
+        """By container: the file patterns without a later call."""
+
+    async def end(self, scenario: Scenario, *, is_installed: bool) -> None:
+        """End the first start now, unless it has ended. Raises Unsupported if the files cannot be synced."""
+        if self._has_ended:
+            return
+        self._has_ended = True
+        if is_installed:
+            self._testbed.write_back_data_folders()
+        elif any(isinstance(step, KillStep) and (step.power or step.node) for step in scenario.timeline):
+            for name in list(self._docker.containers):
+                if container_has_data_folder(scenario, name):
+                    self._calls[name] = await self._count_calls(name)
+
+    async def find_untouched_files(self) -> None:
+        """Look which files have had no disk call since the end of the first start."""
+        for name, earlier in list(self._calls.items()):
+            calls = await self._count_calls(name)
+            self._untouched[name] = [file for file, count in earlier.items() if calls[file] == count]
+
+    def files_lost_in(self, faults: Iterable[Fault]) -> list[str]:
+        """Return the files of the first start that these faults have damaged."""
+        patterns = {file.replace("#", "*") for files in self._untouched.values() for file in files}
+        lost = (path for fault in faults for loss in fault.losses or () for path in loss.lost_paths())
+        return sorted({path for path in lost if any(fnmatchcase(path, pattern) for pattern in patterns)})
+
+    async def _count_calls(self, container: str) -> Counter[str]:
+        """Count the calls by file pattern. If the host cannot tell, no file counts as untouched."""
+        calls, placed = Counter[str](), self._docker.containers.get(container)
+        if placed is None:
+            return calls
+        try:
+            seen = (await self._testbed.data_folders(placed.node, container)).seen_disk_calls()
+        except (Unsupported, NodeError):
+            return calls
+        for site, count in seen.items():
+            calls[site.file] += count
+        return calls
