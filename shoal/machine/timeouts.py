@@ -78,6 +78,7 @@ class LoadAdjustedClock:
         self._reading = real(), 0.0
         """The real time and this clock's time at the last reading, in one tuple because threads share them.
         """
+        self.gap_s_max = GAP_S
         self._slowdown, self._sampled_at = 1.0, -math.inf
 
     def now(self) -> float:
@@ -89,12 +90,17 @@ class LoadAdjustedClock:
                 max(1.0, self._load() / LOAD_MAX) * timeout_scale_factor(),
                 real,
             )
-        counted += min(real - before, GAP_S) / self._slowdown
+        counted += min(real - before, self.gap_s_max) / self._slowdown
         self._reading = real, counted
         return counted
 
 
 _clock = LoadAdjustedClock()
+
+
+def count_all_time() -> None:
+    """Count the gaps between two readings in full. In the guest kernel, no gap is a stall of the process."""
+    _clock.gap_s_max = math.inf
 
 
 def _running_virtual_time_loop() -> asyncio.AbstractEventLoop | None:

@@ -35,6 +35,7 @@ from shoal.guest.messages import (
     Stopped,
     Unplayable,
 )
+from shoal.machine import timeouts
 from shoal.node.config import ConfigError
 from shoal.node.errors import InvalidParameter, NodeError
 from shoal.scenario.compose.project import DeployableComposeProject
@@ -148,6 +149,7 @@ async def _deploy_and_play(
             deployment = await _deploy(device, testbed, deployed, project)
             gc.freeze()  # a collection would touch every page, which each branch must map again
             scenario, request = _receive_scenario(device)
+            timeouts.count_all_time()
             notes = tuple(project.multi_host_notes(scenario)) if project else ()
             whole = project.add_networks_and_client_container(scenario) if project else scenario
             whole = with_selected_faults(whole, request.variation.faults)

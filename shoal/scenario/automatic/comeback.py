@@ -14,6 +14,7 @@ from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.automatic.programs import Program
 from shoal.scenario.automatic.wording import with_context, with_last_error
 from shoal.scenario.results.outcomes import COMES_BACK, CheckOutcome, Claim
+from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.worlds.exits import ProgramExit
 
 WATCH_S_MAX = 30.0
@@ -74,7 +75,7 @@ class ComebackCheck:
             return self._claim.held("it ran all the time")
         if program.is_listed_in(self.facts.scenario.may_stay_down):
             return self._claim.waived("`may_stay_down`", f"{program.name} need not be up at the end")
-        if self.facts.is_simulated and self._is_restarted_server and self.facts.now < self.due:
+        if self._is_watched_until_due and self._is_restarted_server and self.facts.now < self.due:
             return Pending("it has only just started", self.due)
         if program.exits and (outcome := self._judge_intended_end()):
             return outcome
@@ -91,6 +92,12 @@ class ComebackCheck:
     @property
     def _reach(self) -> excuses.Reach:
         return excuses.reach_of(self.facts, self.program.name)
+
+    @property
+    def _is_watched_until_due(self) -> bool:
+        scenario = self.facts.scenario
+        is_brief = isinstance(scenario, ScenarioWithChangedFaults) and scenario.watches_briefly
+        return self.facts.is_simulated and not is_brief
 
     @property
     def _is_restarted_server(self) -> bool:

@@ -27,6 +27,7 @@ from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.validation.data_folders import has_data_folders
 from shoal.scenario.validation.recipe_kinds import disk_model_notes, undrawn_disk_faults
 
+LONG_WATCH_PERIOD = 4
 FIRST_START_PERIOD = 8
 """In the seeds 0, 8, 16 and so on, the files of the first start have not yet reached the disk."""
 
@@ -69,7 +70,9 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
     )
     if recipes:
         lasts = Seconds(max(planned_duration_of(variant), *(recipe.end_s for recipe in recipes)))
-        variant = replace(variant, lasts=lasts, choices=tuple(choices))
+        variant = replace(
+            variant, lasts=lasts, choices=tuple(choices), watches_briefly=seed % LONG_WATCH_PERIOD != 2
+        )
         # Its faults never pause, so they would explain every panic. But a panic is a fair answer to EIO.
         has_disk_errors = any(isinstance(step, model.DiskStep) and step.injected_errno for step in steps)
         if scenario.may_panic is None and not has_disk_errors:

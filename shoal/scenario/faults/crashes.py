@@ -15,7 +15,7 @@ from shoal.node.errors import Conflict, NodeError
 from shoal.node.model.crash_points import CrashPointSpec
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
-from shoal.scenario.faults.record import Fault, FaultHistory
+from shoal.scenario.faults.record import ROUNDING_S, Fault, FaultHistory
 from shoal.scenario.faults.tried_points import TriedCrashPoints
 from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.schema.model import KillStep
@@ -133,7 +133,7 @@ async def _wait_for_crash_point(
     fault: Fault, until: float, armed: ArmedCrashPoint, testbed: Testbed
 ) -> CrashPointSpec | None:
     """Wait until a container reaches its crash point, and return the exact disk call; None if it does not."""
-    while fault.is_armed and testbed.now() < until and armed.reached_crash_point() is None:
+    while fault.is_armed and testbed.now() < until - ROUNDING_S and armed.reached_crash_point() is None:
         await testbed.sleep_until(min(until, testbed.now() + POLL_S))
     armed.disarm()
     return armed.reached_crash_point()

@@ -14,6 +14,8 @@ from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.schema.model import AnyStep, KillStep, WaitStep
 
 RUNNING_MISSES_MAX, RECOVERY_MISSES_MAX = 5, 2
+MEMBER_MISSES_MAX = 2
+"""The members of a cluster share most points, so their misses count together, but each gets this many."""
 
 
 class TriedCrashPoints:
@@ -26,6 +28,7 @@ class TriedCrashPoints:
         self._record = record
         self._misses = Counter[tuple[str, bool]]()
         """By container and by whether it was down: how many kills of the sweep in a row have missed."""
+        self._running_misses = 0
         self._latest_kill: asyncio.Task[None] | None = None
 
     def is_down(self, container: str) -> bool:
@@ -49,8 +52,11 @@ class TriedCrashPoints:
         """Record whether a kill of the sweep has found a point. Return whether to kill the container."""
         if is_hit:
             self._misses[container, was_down] = 0
+            if not was_down:
+                self._running_misses = 0
         else:
             self._misses[container, was_down] += 1
+            self._running_misses += not was_down
         return is_hit or (not was_down and self._misses[container, True] < RECOVERY_MISSES_MAX)
 
     async def wait_for_turn(self, step: AnyStep) -> bool:
@@ -62,4 +68,5 @@ class TriedCrashPoints:
             return True
         if self.is_down(step.container):
             return self._misses[step.container, True] < RECOVERY_MISSES_MAX
-        return self._misses[step.container, False] < RUNNING_MISSES_MAX
+        misses_max = RUNNING_MISSES_MAX if self._running_misses < RUNNING_MISSES_MAX else MEMBER_MISSES_MAX
+        return self._misses[step.container, False] < misses_max

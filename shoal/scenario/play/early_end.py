@@ -39,6 +39,7 @@ class EarlyEnd:
         """Whether the faults should stop. The final reads still count what was lost."""
         self._looking = asyncio.Lock()
         self._seen_exits = self._judged_operations = 0
+        self._next_look_s = 0.0
         self._decided: set[str] = set()
         """The programs that are down without failing the run."""
         self._known_exits = {identity.rpartition(":")[2] for identity in scenario.accept}
@@ -56,7 +57,7 @@ class EarlyEnd:
         async with self._looking:
             if not self._may_end() or (exits := self._testbed.count_own_exits()) == self._seen_exits:
                 return
-            self._seen_exits = exits
+            self._seen_exits, self._next_look_s = exits, 0.0
             self.has_failed_program = await self._has_program_failed()
             self._slow_clients_down(False)
             if self.has_failed_program:
@@ -93,7 +94,8 @@ class EarlyEnd:
                 if await self._stays_down(prober, {program.name for program in troubled}):
                     return True
             self._slow_clients_down(True)
-            await self._testbed.sleep_until(facts.now + min(POLL_S_MAX, max(POLL_S, waited_s / 4)))
+            self._next_look_s = min(POLL_S_MAX, self._next_look_s + POLL_S / 2)
+            await self._testbed.sleep_until(self._testbed.now() + self._next_look_s)
 
     def _is_troubled(self, facts: Facts, program: Program) -> bool:
         """Return whether a program has exited with an error, and has not shown since that it is up."""
@@ -120,6 +122,15 @@ class EarlyEnd:
         violated: list[CheckOutcome] = []
         for check in await prober.inspect_programs(lambda program: program.name in names):
             answer = check.outcome_so_far()
+            is_overdue = check.state.status == "restarting" and check.due <= check.facts.now
+            if (
+                isinstance(answer, Pending)
+                and is_overdue
+                and check.program.name in self._run.docker.containers
+            ):
+                # Only a start after `settle` decides, and Docker would wait up to a minute for it.
+                await self._run.docker.change_state(check.program.name, "restart")
+                self._next_look_s = 0.0
             if isinstance(answer, Pending) or answer.state == "held":
                 continue
             if self._run.parties.attribute_blame(answer.verdict).findings:

@@ -132,7 +132,11 @@ def outcome_summary_lines(outcomes: Sequence[CheckOutcome]) -> Iterator[str]:
     """Yield the line of counts, and a line for each waived check."""
     if outcomes:
         yield describe_counts(outcomes)
-    waived = [outcome for outcome in outcomes if outcome.state == "waived"]
+    down = {
+        outcome.subject for outcome in outcomes if (outcome.check, outcome.state) == (COMES_BACK, "violated")
+    }
+    # The finding that a program has stayed down tells of its exits.
+    waived = [outcome for outcome in outcomes if outcome.state == "waived" and outcome.subject not in down]
     for outcome in waived[:WAIVERS_SHOWN]:
         yield f"  waived by {outcome.waived_by}: {outcome.detail}"
     if more := waived[WAIVERS_SHOWN:]:

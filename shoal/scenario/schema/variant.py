@@ -54,6 +54,8 @@ class ScenarioWithChangedFaults(Scenario, frozen=True, kw_only=True):
     """Sentences on what else the seed has chosen, for the summary."""
     undrawn: tuple[str, ...] = ()
     """Sentences on the faults that a `data` key calls for, and that `chaos` cannot draw."""
+    watches_briefly: bool = False
+    """Whether the simulator watches a restarted server only as long as the other engines do."""
     is_fork: bool = False
     cut_short: tuple[str, ...] = ()
     """The ids of the faults that a fork heals early."""

@@ -203,7 +203,7 @@ class WorkloadRunner:
         place = number // len(spec.source_containers) + 1
         name = f"{container}/{place}" if spec.clients_per_container > 1 or spec.readers else container
         client = self._get_or_create_client(name, container)
-        at = self.pace.first_time(number, self._testbed.now())
+        at, unknown_in_a_row = self.pace.first_time(number, self._testbed.now()), 0
         while await self._wait_until_next_operation(at):
             at = self.pace.next_time(at, self._testbed.now())
             if (
@@ -218,6 +218,9 @@ class WorkloadRunner:
                 operation = await self._operations.send_and_record(
                     client, self._model.choose_next_operation(name)
                 )
+                unknown_in_a_row = unknown_in_a_row + 1 if operation.outcome == "unknown" else 0
+                if spec.recovery is None:  # a client that backs off could miss that limit
+                    at = self.pace.after_unknown_outcomes(unknown_in_a_row, at, self._testbed.now())
                 if (operation.kind, operation.outcome) == ("write", "ok"):
                     # A fault that waits for a write must not cut a checkup short, so it gets the next write.
                     if await self._checkups.read_if_due(client):

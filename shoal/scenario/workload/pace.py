@@ -17,24 +17,25 @@ from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of
 
-RATES = (12.0, 20.0, 20.0, 40.0)
-"""The choices for the operations that all workloads of a seed make in a virtual second."""
+RATES = (8.0, 12.0, 8.0, 30.0)
+"""How many operations all workloads make in a virtual second. The seeds take these rates in turn."""
 OPERATIONS_MIN = 600
 """A scenario without random faults is played once, so it gets this many operations even if it is short."""
-TRANSACTION_FACTOR = 4
+TRANSACTION_FACTOR = 8
 """Anomalies of isolation need many transactions, rather than faults."""
 BURST_SIZE = 3
 """How many clients take part in a burst, on average."""
 SPREADS_S = (0.0, 0.002, 0.02)
 """The choices for how much later than its burst an operation may begin."""
 SLOWED_S = 4.0
+BACKOFF_S, BACKOFF_S_MAX = 0.5, 3.0
 
 
 def interval_of_bursts(spec: ScenarioTraffic, scenario: Scenario, seed: int) -> float | None:
     """Return the mean seconds between a client's operations on virtual time; None for the usual pace."""
     if not spec.model or spec.every is not None:
         return None
-    rate = random.Random(f"{seed}/rate").choice(RATES)
+    rate = RATES[seed % len(RATES)]
     is_search = any(step.id.startswith(DRAWN_ID_PREFIX) for step in scenario.timeline)
     if not is_search:
         rate = max(*RATES, OPERATIONS_MIN / max(1.0, planned_duration_of(scenario)))
@@ -42,6 +43,8 @@ def interval_of_bursts(spec: ScenarioTraffic, scenario: Scenario, seed: int) -> 
         rate *= TRANSACTION_FACTOR
     workload_count = sum(bool(traffic.model) for traffic in scenario.traffic)
     interval_s = round(workload_count * spec.client_count / rate, 3)
+    if spec.recovery is not None:  # each client must try several times within that limit
+        interval_s = min(interval_s, spec.recovery / 20)
     if is_search or interval_s > spec.every_s:
         return max(spec.every_s, interval_s)
     return None
@@ -60,6 +63,12 @@ class Pace:
     def first_time(self, number: int, now: float) -> float:
         """Return when the client with this number begins."""
         return now if self.rng else now + self.every_s * number / self.client_count
+
+    def after_unknown_outcomes(self, count: int, due: float, now: float) -> float:
+        """Postpone the next operation after ``count`` unknown outcomes in a row. Each costs a new client."""
+        if self.rng is None or count < 2:
+            return due
+        return max(due, self.next_time(due, now + min(BACKOFF_S_MAX, (count - 1) * BACKOFF_S)))
 
     def next_time(self, due: float, now: float) -> float:
         """Return when a client's next operation is due. It begins the one that was ``due`` at ``now``."""
