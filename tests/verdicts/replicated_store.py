@@ -21,8 +21,8 @@ OF_ONE_REPLICA = {
     "lags": "passed",
     "fills its hole": "passed",
     "fills its hole late": "undecided",
-    "stands still": "undecided",
-    "gets only its own": "undecided",
+    "stands still": "failed",
+    "gets only its own": "failed",
 }
 """How one replica can behave after the clients have stopped."""
 

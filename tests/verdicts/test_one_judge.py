@@ -30,7 +30,9 @@ from tests.verdicts.ways import typed
 pytestmark = pytest.mark.slow
 TRUTH = OF_ALL | OF_ONE_REPLICA
 CASES = [f"{model}: {behaviour}" for model in MODELS for behaviour in TRUTH if can_behave(model, behaviour)]
-USUAL = [case for case in CASES if case.endswith(("loses replies", "invents", "has a hole", "reverses"))]
+USUAL = [
+    case for case in CASES if case.endswith(("loses replies", "invents", "has a hole", "reverses", "its own"))
+]
 SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in (1, 2, 3))]
 IN_MAELSTROM = {
     "register": "lin-kv",

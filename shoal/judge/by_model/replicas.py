@@ -182,12 +182,15 @@ def find_stalled_replicas(
     if len(groups) < 2 or final.unanswered or model.shows_markers is None:
         return
     later = ReplicaReadComparison(model, history, "marker")
+    # A marker replaces the value of a register, whether the replica has caught up or not.
+    markers = (write for write in history if write.phase == "marker" and written_key_value_pairs(write))
+    replaced_keys = set() if model.has_lists else {marker.key for marker in markers}
     stalled = f"has come no closer in {settle_s:g} s without faults (`settle`)"
     for name, witness in itertools.permutations(final.answers, 2):
         hole = _writes_only_other_replica_has(final.missing[name], final.missing[witness])
         if not hole.number or name in later.unanswered:
             continue
-        if name in later.answers and _has_come_closer(hole, later.missing[name]):
+        if name in later.answers and _has_come_closer(hole, later.missing[name], replaced_keys):
             continue
         read = max(later.answers.get(name, final.answers[name]).values(), key=lambda read: read.end)
         sentence = (
@@ -205,10 +208,11 @@ def find_stalled_replicas(
         yield Finding("replicas differ", sentence, read.end, (read,), cause=STAY_APART)
 
 
-def _has_come_closer(hole: MissingWrites, still_missing: MissingWrites) -> bool:
+def _has_come_closer(hole: MissingWrites, still_missing: MissingWrites, replaced_keys: set[Hashable]) -> bool:
     """Return whether a replica has got some of the writes in ``hole`` since the markers were written."""
     if hole.writes:
-        return not set(hole.writes) <= set(still_missing.writes)
+        telling = {write for write in hole.writes if write.key not in replaced_keys} or set(hole.writes)
+        return not telling <= set(still_missing.writes)
     return still_missing.number < hole.number
 
 

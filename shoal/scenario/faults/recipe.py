@@ -226,19 +226,33 @@ class CommonRecipeFaultGenerator(FaultGenerator):
     def _with_crash_point_trigger(self, fault: model.AnyStep) -> Iterator[model.AnyStep]:
         """Yield a fault step, sometimes with an extra step that helps the program reach its crash point.
 
-        The extra step restarts the program or runs the user's fault command. Both cause disk calls that are
-        rare otherwise. A fault without a crash point is yielded alone.
+        The extra step restarts the program, takes a peer away, or runs the user's fault command. All cause
+        disk calls that are rare otherwise. A fault without a crash point is yielded alone.
         """
         if not (isinstance(fault, model.KillStep) and fault.point) or any(map(is_role, fault.containers)):
             yield fault  # a container that is down has no role
         elif "command" in self.kinds and self._command_can_trigger and self._rng.random() < OCCASION_RATE:
             yield fault
             yield self._command_step_for(fault.containers[0], fault.at, Seconds())
+        elif self._rng.random() < OCCASION_RATE and (
+            absence := self._absence_of_peer(fault.at, fault.point.within)
+        ):
+            yield fault
+            yield absence
         elif fault.point.within > ARMING_S and self._rng.random() < OCCASION_RATE:
             yield replace(fault, point=None, lasts=round_to_milliseconds(ARMING_S))
             yield replace(fault, at=round_to_milliseconds(fault.at + SHORTEST_S))
         else:
             yield fault
+
+    def _absence_of_peer(self, at: Seconds, lasts: Seconds) -> model.PauseStep | None:
+        """Return a pause of a free target, so that the others store a new term or view."""
+        free = [name for name in self._reach.get("pause", ()) if self._busy_until[name] < at]
+        if not free:
+            return None
+        lasts = Seconds(min(lasts, self._chaos.lasts_s[1]))
+        targets = self._reserve_targets((self._rng.choice(free),), at + lasts)
+        return model.PauseStep(at=at, lasts=lasts, optional=True, **targets)
 
     def _pick_and_reserve_fault_targets(self, running: Sequence[str], until_s: float) -> dict[str, Any]:
         """Pick random targets from ``running``, and reserve them for one fault until ``until_s``.

@@ -18,10 +18,12 @@ from shoal.scenario.play.run import Run
 from shoal.scenario.results.failure_ids import failure_id
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE, CheckOutcome, verdict_of
 from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
+from shoal.scenario.schema.model import is_fault
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 
 POLL_S = 0.5
 POLL_S_MAX = 4.0
+AFTERMATH_S = 3.0
 KNOWN_EXIT_S = 1.0
 """Stands in for `settle` if the exit is known to be fatal: it is accepted, or an earlier run has shown it."""
 GROWTH, OPERATIONS_MIN, OPERATIONS_MAX = 1.3, 20, 3000
@@ -35,8 +37,8 @@ class EarlyEnd:
         self._run, self._scenario, self._testbed = run, scenario, run.testbed
         self.has_failed_program = False
         """Whether a program's failure has ended the run on the spot."""
-        self.has_wrong_answer = False
-        """Whether the faults should stop. The final reads still count what was lost."""
+        self.skips_the_rest = False
+        """Whether the timeline should end now. The final reads and checks still take place."""
         self._looking = asyncio.Lock()
         self._seen_exits = self._judged_operations = 0
         self._next_look_s = 0.0
@@ -64,6 +66,15 @@ class EarlyEnd:
                 self._record_end()
                 self._run.is_broken.set()
                 await asyncio.Event().wait()  # the end of the run cancels the caller
+
+    def look_at_selection(self, number: int) -> None:
+        """End a run with fewer faults at step ``number``, if its faults and the time of harm are long past."""
+        scenario, since = self._scenario, self._testbed.now() - AFTERMATH_S
+        rest = enumerate(scenario.timeline[number:], number)
+        if any(is_fault(step) and later in scenario.selection for later, step in rest):
+            return
+        if 0 < scenario.selection.lasts_s < since and not self._run.faults.had_fault_since(since):
+            self.skips_the_rest |= self._may_end()
 
     def _may_end(self) -> bool:
         """Return whether only random steps are left. The user's steps may expect or repair a failure."""
@@ -151,7 +162,7 @@ class EarlyEnd:
             return
         # A printed history may end with reads at a fixed time, and a live run's clients must not be held up.
         if (
-            self.has_wrong_answer
+            self.skips_the_rest
             or self._scenario.judge
             or not (self._testbed.has_virtual_time and self._may_end())
         ):
@@ -162,7 +173,7 @@ class EarlyEnd:
                 continue  # the items of a queue look lost until the final reads have taken them
             findings = workload.judge_operations().verdict.findings
             if any(failure_id(finding) not in self._scenario.accept for finding in findings):
-                self.has_wrong_answer = True
+                self.skips_the_rest = True
                 self._record_end()
                 return
 

@@ -191,12 +191,12 @@ class TimelinePlayer:
         if self._left_out and not any(fault.step.id in self._until for fault in run.faults.faults.values()):
             reason = f"no random fault happened: {self._describe_skipped_late_faults()}"
             run.log.add_outcome(RANDOM_FAULTS_ACT.unchecked(reason))
-        if not self._early_end.has_wrong_answer:
+        if not self._early_end.skips_the_rest:
             await self._testbed.sleep_until(
                 max(self._scenario.lasts + self._shift_s, self._selection.lasts_s)
             )
         for fault in run.faults.active_faults():
-            if model.fault_duration_of(fault.step) and not self._early_end.has_wrong_answer:
+            if model.fault_duration_of(fault.step) and not self._early_end.skips_the_rest:
                 await run.faults.wait_until_ended(fault)
         run.log.log_progress("the timeline is over, and no fault is left")
         await run.end_faults_and_check()
@@ -224,7 +224,8 @@ class TimelinePlayer:
         timeline = self._scenario.timeline
         for numbers in _group_simultaneous_steps(timeline):
             steps = await self._prepare_simultaneous_steps(numbers)
-            if self._early_end.has_wrong_answer:
+            self._early_end.look_at_selection(numbers[0])
+            if self._early_end.skips_the_rest:
                 break
             if not steps:
                 continue

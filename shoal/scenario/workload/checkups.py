@@ -83,7 +83,8 @@ def time_of_loss(recording: WorkloadRecording, lost: Sequence[OperationResult], 
         lacked = [
             value
             for value, seen in last_seen.items()
-            if seen.ended <= read.began
+            if seen is not read  # on virtual time, a read can end at the instant at which it begins
+            and seen.ended <= read.began
             and writes[value].ended <= newest
             # Another replica may never have had the write.
             and (seen.container == read.container or seen.container not in readers)
