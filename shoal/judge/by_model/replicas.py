@@ -194,7 +194,7 @@ def find_stalled_replicas(
             continue
         read = max(later.answers.get(name, final.answers[name]).values(), key=lambda read: read.end)
         sentence = (
-            f"the replicas stay apart: {name} {stalled}, and lacks {counted(hole.number, 'confirmed write')} "
+            f"the replicas differ: {name} {stalled}, and lacks {counted(hole.number, 'confirmed write')} "
             f"that {witness} has{describe_missing_writes(hole)}; {ALLOW}"
         )
         yield Finding("replicas differ", sentence, read.end, (*hole.writes[:1], read), cause=STAY_APART)
@@ -202,7 +202,7 @@ def find_stalled_replicas(
         name, witness = groups[1][0], groups[0][0]
         read = max(final.answers[name].values(), key=lambda read: read.end)
         sentence = (
-            f"the replicas stay apart: {name} {stalled}, and differs from {witness} in writes that were "
+            f"the replicas differ: {name} {stalled}, and differs from {witness} in writes that were "
             f"concurrent or not confirmed; {ALLOW}"
         )
         yield Finding("replicas differ", sentence, read.end, (read,), cause=STAY_APART)

@@ -68,7 +68,7 @@ class EarlyEnd:
                 await asyncio.Event().wait()  # the end of the run cancels the caller
 
     def look_at_selection(self, number: int) -> None:
-        """End a run with fewer faults at step ``number``, if its faults and the time of harm are long past."""
+        """End a run with fewer faults at step ``number``, if its faults and the time of harm are past."""
         scenario, since = self._scenario, self._testbed.now() - AFTERMATH_S
         rest = enumerate(scenario.timeline[number:], number)
         if any(is_fault(step) and later in scenario.selection for later, step in rest):

@@ -39,7 +39,7 @@ class EngineFeature(Enum):
     FILES = "`files` for another image than `python`"
     CAPABILITIES = "`cap_add`"
     DAMAGE = "`damage`"
-    CRASHES = "a `kill` step with `point`, `power` or `disk`"
+    CRASHES = "`kill` with `point`, `power` or `disk`"
     STORE_MEMBERS = "`store-member-lost`"
     CLOCKS = "`clock-skew` for real programs"
     LOCAL = "`exec` with `local`"

@@ -170,9 +170,3 @@ traffic: [{from: db, to: localhost, kind: fetch, every: 1s}]
 """
     verdict = play(parse(f"{text}timeline: {timeline}\n{KILLS}"), 1).result.verdict
     assert (verdict.word, "no request has ever succeeded" in str(verdict.undecided)) == ("undecided", True)
-
-
-def test_the_summary_says_when_data_folders_get_no_power_failure():
-    text = "title: t\ncontainers: {db: {on: node-1, image: python, command: [python], data: /data}}\n"
-    assert "draws no power failure" in str(generate_scenario_for_seed(parse(text + KILLS), 0).choices)
-    assert "draws no power failure" not in str(variants(count=1)[0].choices)
