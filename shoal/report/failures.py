@@ -9,7 +9,7 @@ from typing import Any
 
 from shoal.judge.values import counted
 from shoal.judge.verdict import Verdict
-from shoal.scenario.results.acceptance import may_follow_from_outage
+from shoal.scenario.results.acceptance import ends_the_run, may_follow_from_outage
 from shoal.scenario.results.failure_ids import OF_A_MEMBER, failure_id
 from shoal.scenario.results.result import Result
 
@@ -44,14 +44,18 @@ def consequence_and_id_lines(result: Result, shown: Verdict) -> Iterator[str]:
     if not verdict.findings:
         return
     parts = []
-    if failures := len(verdict.findings) - len(shown.findings):
-        parts.append(counted(failures, "more failure"))
+    if failures := [finding for finding in verdict.findings if finding not in shown.findings]:
+        subjects = list(dict.fromkeys(finding.subject for finding in failures))
+        parts.append(f"{counted(len(failures), 'more failure')} ({'; '.join(subjects[:IDS_SHOWN])})")
     if len(verdict.undecided) > len(shown.undecided):
         unchecked = sum(bool(check.verdict.undecided) for check in result.checks)
         parts.append(counted(unchecked, "unfinished check"))
     if parts:
         yield f"With it came {' and '.join(parts)}: --json has all"
-    first, *others = dict.fromkeys(map(failure_id, verdict.findings))
+    cause, *later = verdict.findings
+    if ends_the_run(cause):  # accepting it covers what follows from it
+        later = [finding for finding in later if not may_follow_from_outage(finding)]
+    first, *others = dict.fromkeys(map(failure_id, [cause, *later]))
     yield f"If you know this failure, go past it with --accept {first}"
     if others:
         yield f"The ids of the other failures: {', '.join(others[:IDS_SHOWN])}"

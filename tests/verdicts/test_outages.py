@@ -209,7 +209,7 @@ CASES = {
             traffic=[FETCH | {"to": "api", "may_stay_broken": True}],
         ),
         "failed",
-        "api.1 has crashed",
+        "api.2 has crashed",
     ),
     "a good update is the last step": (with_service(SERVE, UPDATE), "passed", ""),
     "a bad update is the last step": (
@@ -230,7 +230,7 @@ CASES = {
     "an update cannot start": (
         with_service(SERVE, UPDATE | {"command": ["typo"]}, spec={"replicas": 1}),
         "failed",
-        STILL_FAIL,
+        "With it came 1 more failure (fetch probe -> api)",
     ),
     "a service is scaled to nothing": (
         with_service(SERVE, step("scale", service="api", replicas=0)),
