@@ -48,6 +48,8 @@ MORE_SITES_RATE = 0.2
 """The probability that the first draw assumes still more sites, so that every site can be reached."""
 SITES_MAX = 1000
 """How many sites are counted. Further ones are not drawn."""
+TEMPORARY_NAME = re.compile(r"(?<=\btmp)[a-z0-9_]{8}\b")
+"""Matches the random part of a name from Python's tempfile."""
 _VARYING = re.compile(
     r"(?<=tmp)\w{6,}"  # mkstemp
     r"|(?<=[.-])(?=[A-Z]*[a-z]+[A-Z]|[A-Z]{2,}[a-z])(?:[a-zA-Z]{6}|[a-zA-Z]{10})$"  # its mixed-case suffix
@@ -86,7 +88,7 @@ class CrashPointSpec:
 @functools.lru_cache(maxsize=256)
 def mask_variable_path_parts(path: str) -> str:
     """Return a path with `#` in place of its numbers and random names."""
-    return _VARYING.sub("#", path)
+    return _VARYING.sub("#", TEMPORARY_NAME.sub("#", path))
 
 
 def count_disk_call(counts: Counter[DiskCallPattern], site: DiskCallPattern) -> None:

@@ -150,7 +150,9 @@ class Finding:
     """Whether Shoal could not get the result of the step or request. That makes the run undecided."""
     harm: Harm | None = field(default=None, compare=False)
     symptom: str = field(default="", compare=False)
-    """What the user's program has said about the failure. It is part of the failure's id."""
+    """What else narrows the failure's id, such as the error that a client has got."""
+    doubts: tuple[str, ...] = field(default=(), compare=False)
+    """What its check could not judge. These reasons matter only once the user has accepted the finding."""
     exit_digest: str = field(default="", compare=False)
     """If a program has exited by itself: the digest of its exit code and its error report."""
 

@@ -11,6 +11,7 @@ from shoal.judge.values import counted
 from shoal.judge.verdict import Verdict
 from shoal.scenario.results.acceptance import ends_the_run, may_follow_from_outage
 from shoal.scenario.results.failure_ids import OF_A_MEMBER, failure_id
+from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import Result
 
 IDS_SHOWN = 5
@@ -47,8 +48,8 @@ def consequence_and_id_lines(result: Result, shown: Verdict) -> Iterator[str]:
     if failures := [finding for finding in verdict.findings if finding not in shown.findings]:
         subjects = list(dict.fromkeys(finding.subject for finding in failures))
         parts.append(f"{counted(len(failures), 'more failure')} ({'; '.join(subjects[:IDS_SHOWN])})")
-    if len(verdict.undecided) > len(shown.undecided):
-        unchecked = sum(bool(check.verdict.undecided) for check in result.checks)
+    checks = (check for check in result.checks if check.check != RUN_IS_COMPLETE.check)
+    if unchecked := sum(not set(check.verdict.undecided) <= set(shown.undecided) for check in checks):
         parts.append(counted(unchecked, "unfinished check"))
     if parts:
         yield f"With it came {' and '.join(parts)}: --json has all"

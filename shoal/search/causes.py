@@ -65,6 +65,8 @@ def with_cause_from_runs(result: Result, printed: Sequence[Line], play: PlaySele
 
 def _symptom(finding: Finding) -> FailureSignature:
     """Return what must recur. Which check reports an outage depends on when the last fault ended."""
+    if finding.judged_as == "stale value":  # it counts as a lost write if no later write replaces it
+        return signature(finding)._replace(cause="lost write")
     return signature(finding)._replace(cause="") if finding.kind == "recovery" else signature(finding)
 
 

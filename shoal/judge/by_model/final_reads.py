@@ -89,6 +89,10 @@ def judge_with_final_reads(
         reasons = [*_why_final_reads_are_incomplete(final, ending)]
     elif not reasons and not losses:
         reasons = [*judged.verdict.undecided]
+    losses, differences = (
+        [replace(finding, doubts=judged.verdict.undecided) for finding in found]
+        for found in (losses, differences)
+    )
     return judged._replace(
         verdict=Verdict((*losses, *findings, *differences), tuple(reasons)),
         headlines=(*losses, *keep_only_first_finding(findings, judged.sentence), *differences),

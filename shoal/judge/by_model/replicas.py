@@ -127,7 +127,9 @@ def find_order_conflicts(final: ReplicaReadComparison, names: Sequence[str]) -> 
                         f"the replicas differ: the final read in {name} has {early} before {late}{where}, "
                         f"and that in {witness} has {late} before {early}; {ALLOW}"
                     )
-                    yield Finding("replicas differ", sentence, max(read.end, other.end), (other, read))
+                    yield Finding(
+                        "replicas differ", sentence, max(read.end, other.end), (other, read), cause="order"
+                    )
 
 
 def find_skipped_writes(
@@ -205,7 +207,7 @@ def find_stalled_replicas(
             f"the replicas differ: {name} {stalled}, and differs from {witness} in writes that were "
             f"concurrent or not confirmed; {ALLOW}"
         )
-        yield Finding("replicas differ", sentence, read.end, (read,), cause=STAY_APART)
+        yield Finding("replicas differ", sentence, read.end, (read,), cause=STAY_APART, symptom="unconfirmed")
 
 
 def _has_come_closer(hole: MissingWrites, still_missing: MissingWrites, replaced_keys: set[Hashable]) -> bool:

@@ -6,17 +6,18 @@ if a disturbance explains it (excuses.py). comeback.py then checks that the prog
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from shoal.judge.printed import compile_pattern
 from shoal.judge.values import counted
-from shoal.judge.verdict import Finding
+from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.automatic.excuses import explanation_of_exit, is_repeated_crash, stopping_command
 from shoal.scenario.automatic.facts import CLOCK_ERROR_S, Facts
 from shoal.scenario.automatic.programs import Program
 from shoal.scenario.automatic.wording import with_context
 from shoal.scenario.results.failure_ids import digest_of_report
-from shoal.scenario.results.outcomes import NO_CRASH, CheckOutcome, Claim, merge_outcomes
+from shoal.scenario.results.outcomes import NO_CRASH, CheckOutcome, Claim
 from shoal.scenario.worlds.exits import FATAL_SIGNALS, STOPPED, ProgramExit
 from shoal.scenario.worlds.transcript import EXITS_MAX
 
@@ -36,27 +37,33 @@ def check_no_crash(facts: Facts, program: Program) -> CheckOutcome:
     errors = [end for end in program.exits if is_error_exit(facts, program, end)]
     at_start = set(exits_while_starting(facts, program))
     outcomes = [_judge_exit(facts, program, [end], is_starting=end in at_start) for end in errors]
-    if not any(outcome.state == "violated" for outcome in outcomes):
-        if program.aborted:
-            return claim.unchecked(describe_abort(program))
-        if len(program.exits) >= EXITS_MAX:
-            return claim.unchecked(
-                f"{program.name} has exited {EXITS_MAX:,} times, which is the limit: make the run shorter"
-            )
+    limits = [describe_abort(program)] if program.aborted else []
+    if len(program.exits) >= EXITS_MAX:
+        limits.append(
+            f"{program.name} has exited {EXITS_MAX:,} times, which is the limit: make the run shorter"
+        )
+    if limits and not any(outcome.state == "violated" for outcome in outcomes):
+        return claim.unchecked(limits[0])
     for state in _WORST_FIRST:
         worst = [end for end, outcome in zip(errors, outcomes, strict=True) if outcome.state == state]
-        if worst and state == "violated":  # one finding for each kind, so that accepting one hides no other
-            kinds: dict[str, list[ProgramExit]] = {}
-            for end in worst:
-                kinds.setdefault(digest_of_exit(end), []).append(end)
-            (merged,) = merge_outcomes(
-                _judge_exit(facts, program, alike, is_starting=alike[0] in at_start)
-                for alike in list(kinds.values())[: KINDS_MAX + len(facts.scenario.accept)]
-            )
-            return merged
+        if worst and state == "violated":
+            doubts = (*limits, *(reason for outcome in outcomes for reason in outcome.verdict.undecided))
+            findings = _finding_for_each_kind(facts, program, worst, at_start)
+            return claim.judged(Verdict(tuple(replace(finding, doubts=doubts[:1]) for finding in findings)))
         if worst:
             return _judge_exit(facts, program, worst, is_starting=worst[0] in at_start)
     return claim.held()
+
+
+def _finding_for_each_kind(
+    facts: Facts, program: Program, crashes: Sequence[ProgramExit], at_start: set[ProgramExit]
+) -> Iterator[Finding]:
+    """Yield a finding for each kind of crash, so that accepting one kind hides no other."""
+    kinds: dict[str, list[ProgramExit]] = {}
+    for end in crashes:
+        kinds.setdefault(digest_of_exit(end), []).append(end)
+    for alike in list(kinds.values())[: KINDS_MAX + len(facts.scenario.accept)]:
+        yield from _judge_exit(facts, program, alike, is_starting=alike[0] in at_start).verdict.findings
 
 
 def _judge_exit(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from shoal.judge.verdict import Finding
@@ -10,6 +10,7 @@ from shoal.scenario.faults.first_start import FirstStart
 from shoal.scenario.faults.record import Fault
 from shoal.scenario.results.causes import harm_of
 from shoal.scenario.results.first_start import with_first_start_files
+from shoal.scenario.schema.model import KillStep, RestartStep
 
 STRICT = (
     "A power failure before it left a state that needs the strict disk model: "
@@ -23,4 +24,15 @@ def append_disk_fault_remarks(finding: Finding, faults: Iterable[Fault], first_s
     if any(loss.needs_strict_model() for fault in earlier for loss in fault.losses or ()):
         finding = replace(finding, sentence=f"{finding.sentence.removesuffix('.')}. {STRICT}")
     in_time = [fault for fault in earlier if fault.ended is None or fault.ended >= harm_of(finding).since]
+    if finding.judged_as == "lost write":  # to accept a loss in a power failure is not to accept every loss
+        finding = replace(finding, symptom=_harshest_kind(in_time))
     return with_first_start_files(finding, first_start.files_lost_in(in_time))
+
+
+def _harshest_kind(faults: Sequence[Fault]) -> str:
+    steps = [fault.step for fault in faults if fault.why != "refusal"]
+    if any(isinstance(step, KillStep) and (step.power or step.node) for step in steps):
+        return "power failure"
+    if any(isinstance(step, KillStep | RestartStep) for step in steps):
+        return "kill"
+    return "other fault" if steps else "no fault"

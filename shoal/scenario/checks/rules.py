@@ -16,10 +16,12 @@ from shoal.judge import (
 from shoal.judge.by_model.table import judge
 from shoal.judge.by_model.terms import JudgeOptions, ModelVerdict
 from shoal.judge.jepsen import TRANSACTION
+from shoal.judge.printed import compile_pattern
 from shoal.scenario.checks.at_risk import with_write_counts_around_faults
 from shoal.scenario.checks.evidence import CheckResult, RunObservations
 from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.models.table import MODELS
+from shoal.scenario.results.failure_ids import digest_of_report
 from shoal.scenario.results.outcomes import Claim
 from shoal.scenario.results.workload_result import (
     OperationResult,
@@ -89,16 +91,39 @@ def check_output_against_rule(
             if late_s and not verdict.findings:
                 verdict += _check_per_client_order(rule, printed, late_s)
         except ValueError as error:  # a BadLine, or a function that the model does not know
-            verdict = Verdict((Finding("judge", str(error), end),))
+            verdict = Verdict((Finding("judge", str(error), end),), (f"the history cannot be read: {error}",))
         except HistoryFull as error:
             verdict = Verdict(undecided=(str(error),))
+    reasons = tuple(f"{name}: {reason}" for reason in verdict.undecided[:GAPS_MAX])
     if not verdict.findings:
-        reasons = tuple(f"{name}: {reason}" for reason in verdict.undecided[:GAPS_MAX])
         return judged._replace(verdict=Verdict(undecided=reasons)), history
     first = min(verdict.findings, key=lambda finding: finding.at)
     at = end if first.kind == SELDOM else first.at
-    finding = Finding("judge", first.sentence, at, first.operations, name, judged_as=first.kind)
+    # This finding stands for all, so its id must differ if the rule is also broken in another way.
+    ways = {
+        *(other.kind for other in (*verdict.findings, *judged.verdict.findings)),
+        *_kinds_of_lines(rule, printed),
+    }
+    finding = Finding(
+        "judge",
+        first.sentence,
+        at,
+        first.operations,
+        name,
+        judged_as=first.kind,
+        cause=" ".join(sorted(ways)),
+        doubts=reasons,
+    )
     return judged._replace(verdict=Verdict((finding,))), history
+
+
+def _kinds_of_lines(rule: ScenarioRule, printed: ContainerOutput) -> set[str]:
+    """Return a digest for each kind of line that matches a rule's pattern."""
+    if rule.model:
+        return set()
+    pattern = compile_pattern(rule.printed)
+    texts = {text.encode(errors="replace").decode() for _, _, text in _lines_for_rule(rule, printed)}
+    return {digest_of_report("", text) for text in texts if pattern.search(text)}
 
 
 def _lines_for_rule(

@@ -7,6 +7,7 @@ something. So the random faults stand still while it gets the same time to recov
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Collection
 
 from shoal.node.containers.restart_policy import BACKOFF_MAX_S
 from shoal.scenario.automatic.comeback import WATCH_S_MAX, Pending
@@ -20,6 +21,7 @@ from shoal.scenario.results.outcomes import RUN_IS_COMPLETE, CheckOutcome, verdi
 from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from shoal.scenario.schema.model import is_fault
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
+from shoal.scenario.workload.pace import SLOWED_S
 
 POLL_S = 0.5
 POLL_S_MAX = 4.0
@@ -61,7 +63,7 @@ class EarlyEnd:
                 return
             self._seen_exits, self._next_look_s = exits, 0.0
             self.has_failed_program = await self._has_program_failed()
-            self._slow_clients_down(False)
+            self._slow_clients_down(())
             if self.has_failed_program:
                 self._record_end()
                 self._run.is_broken.set()
@@ -104,7 +106,8 @@ class EarlyEnd:
                     run.log.log_progress(f"the random faults wait for {names} to come back")
                 if await self._stays_down(prober, {program.name for program in troubled}):
                     return True
-            self._slow_clients_down(True)
+            if waited_s >= SLOWED_S:
+                self._slow_clients_down([program.name for program in troubled if not program.is_running])
             self._next_look_s = min(POLL_S_MAX, self._next_look_s + POLL_S / 2)
             await self._testbed.sleep_until(self._testbed.now() + self._next_look_s)
 
@@ -140,6 +143,7 @@ class EarlyEnd:
                 and check.program.name in self._run.docker.containers
             ):
                 # Only a start after `settle` decides, and Docker would wait up to a minute for it.
+                self._run.log.log_progress(f"{check.program.name} gets one more start")
                 await self._run.docker.change_state(check.program.name, "restart")
                 self._next_look_s = 0.0
             if isinstance(answer, Pending) or answer.state == "held":
@@ -152,9 +156,10 @@ class EarlyEnd:
             self._run.log.add_outcome(outcome)
         return bool(violated)
 
-    def _slow_clients_down(self, is_slowed: bool) -> None:
+    def _slow_clients_down(self, containers: Collection[str]) -> None:
         for workload in self._run.traffic.workloads:
-            workload.pace.is_slowed = is_slowed
+            if workload.spec.recovery is None:  # a slow client could miss that limit
+                workload.pace.slowed = containers
 
     def _judge_histories(self) -> None:
         run, count = self._run, self._run.traffic.count_operations()
@@ -172,7 +177,9 @@ class EarlyEnd:
             if workload.is_stopping or workload.recording_so_far.model.read_takes:
                 continue  # the items of a queue look lost until the final reads have taken them
             findings = workload.judge_operations().verdict.findings
-            if any(failure_id(finding) not in self._scenario.accept for finding in findings):
+            # The whole id is known only at the end, so an answer of an accepted kind ends nothing.
+            accepted = {identity.partition(":")[0] for identity in self._scenario.accept}
+            if any(failure_id(finding).partition(":")[0] not in accepted for finding in findings):
                 self.skips_the_rest = True
                 self._record_end()
                 return

@@ -185,7 +185,7 @@ class TimelinePlayer:
         await run.start_observers_and_traffic()
         run.tasks.start(self._report_progress(), "progress")
         run.tasks.start(self._early_end.watch(), "early end")
-        if has_data_folders(self._scenario):
+        if self._scenario.installed or has_data_folders(self._scenario):
             run.tasks.start(self._await_end_of_first_start(), "first start")
         await self._execute_steps()
         if self._left_out and not any(fault.step.id in self._until for fault in run.faults.faults.values()):

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from shoal.judge.verdict import DiscountedFinding, Finding, discount, discount_findings
+from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
 from shoal.scenario.results.causes import harm_of
 from shoal.scenario.results.failure_ids import failure_id
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
@@ -63,6 +63,7 @@ def _without_findings(outcome: CheckOutcome, accepted: list[Finding], outage: Fi
     verdict = replace(
         verdict, findings=tuple(finding for finding in verdict.findings if finding not in waived)
     )
+    verdict += Verdict(undecided=tuple(doubt for finding in waived for doubt in finding.doubts))
     if waived and verdict.word == "passed":
         detail = (waived[0].statement or waived[0].sentence).partition("\n")[0]
         return Claim(outcome.check, outcome.subject).waived(f"--accept {failure_id(waived[0])}", detail)

@@ -10,11 +10,15 @@ import hashlib
 import re
 
 from shoal.judge.verdict import Finding
+from shoal.node.model.crash_points import TEMPORARY_NAME
 
 OF_A_MEMBER = ("exit", "recovery")
 """The kinds of findings for which it does not matter which replica has failed."""
 _REPLICA = re.compile(r"[0-9a-f]{6,}|\d+(?:\.\d+)*")
 """Matches the number or id in the name of a replica."""
+_WORD = re.compile(r"[^\W_]+")
+_HEX = re.compile(r"(?=.*\d)[0-9a-fA-F]+")
+_ERROR_NUMBER = re.compile(r"(?i)\b(?:errno|error code|error number|msgid)\W{1,3}(\d+)")
 _DATE_WORD = re.compile("Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec|Mon|Tue|Wed|Thu|Fri|Sat|Sun|[AP]M")
 
 
@@ -24,9 +28,14 @@ def subject_without_replica(finding: Finding) -> str:
 
 
 def digest_of_report(code: object, report: str) -> str:
-    """Return eight hex digits for a code and a text. The text's numbers, ids and dates make no difference."""
-    words = [word for word in re.findall(r"[^\W_]+", report) if word.isalpha()]
-    text = " ".join([str(code), *(word for word in words if not _DATE_WORD.fullmatch(word))])
+    """Return eight hex digits for a code and a text. Offsets, random names and dates make no difference."""
+    words = (
+        word.rstrip("0123456789")
+        for word in _WORD.findall(TEMPORARY_NAME.sub("", report))
+        if not _HEX.fullmatch(word)
+    )
+    lasting = [word for word in words if word.isalpha() and len(word) > 1 and not _DATE_WORD.fullmatch(word)]
+    text = " ".join([str(code), *lasting, *_ERROR_NUMBER.findall(report)])
     return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:8]
 
 

@@ -22,7 +22,7 @@ from shoal.scenario.results.workload_result import OperationResult, WorkloadResu
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload.checkups import CheckupReader
 from shoal.scenario.workload.operations import NEW_KEY, Client, OperationRunner
-from shoal.scenario.workload.pace import Pace
+from shoal.scenario.workload.pace import SLOWED_S, Pace
 from shoal.scenario.workload.programs import (
     ClientStartThrottle,
     ExecPerOperationClient,
@@ -211,6 +211,8 @@ class WorkloadRunner:
             ) and hanging >= OPEN_MAX // all_clients():
                 self._recording.notes[PAUSED] = None
                 at = max(at, self._testbed.now() + ROUND_S / 10)
+            elif container in self.pace.slowed and self._testbed.now() % SLOWED_S > ROUND_S:
+                at = max(at, self._testbed.now() + ROUND_S / 2)
             elif place > spec.clients_per_container:
                 if read := self._model.choose_next_read():
                     await self._operations.send_and_record(client, read)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 import random
+from collections.abc import Collection
 from dataclasses import dataclass
 
 from shoal.scenario.models.table import MODELS
@@ -57,8 +58,8 @@ class Pace:
     every_s: float
     client_count: int
     rng: random.Random | None = None
-    is_slowed: bool = False
-    """Whether the run only waits for a server that does not start, which few operations show as well."""
+    slowed: Collection[str] = ()
+    """The containers whose server keeps failing to start. Their clients try only every SLOWED_S seconds."""
 
     def first_time(self, number: int, now: float) -> float:
         """Return when the client with this number begins."""
@@ -72,8 +73,6 @@ class Pace:
 
     def next_time(self, due: float, now: float) -> float:
         """Return when a client's next operation is due. It begins the one that was ``due`` at ``now``."""
-        if self.is_slowed:
-            return now + max(self.every_s, SLOWED_S)
         if self.rng is None:
             return max(due + self.every_s, now)
         share = min(1.0, BURST_SIZE / self.client_count)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.shoal.search.searches import REGISTER, as_json, scenario_file, shoal
+from tests.shoal.search.searches import as_json, scenario_file, shoal
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]
 SWEEP = "--seed", 5
@@ -59,10 +59,25 @@ def test_accepted_wrong_answer_waives_its_check(tmp_path):
     assert done.returncode == 0
     assert f"waived by --accept {identity}" in done.stdout
     assert "Accepted, but not seen: exit:db:00000000" in done.stdout
-    assert (
-        shoal("sim", scenario_file(tmp_path, "stale", traffic=[REGISTER]), "--accept", identity).returncode
-        == 1
-    )
+    after_a_kill = shoal("sim", scenario_file(tmp_path, "rewrite-in-place"), *SWEEP, "--accept", identity)
+    assert after_a_kill.returncode == 1
+
+
+@pytest.mark.parametrize(
+    ("rule", "known", "further", "verdict"),
+    [
+        ({"printed": "ERROR", "at_most": 0}, "ERROR cold cache 1", "ERROR cold cache 2", "passed"),
+        ({"printed": "ERROR", "at_most": 0}, "ERROR cold cache", "ERROR data lost", "failed"),
+        ({"model": "register"}, '{"end": 7}', "", "undecided"),
+    ],
+)
+def test_accepted_rule_hides_nothing_else(tmp_path, rule, known, further, verdict):
+    def printing(text):
+        containers = {"app": {"on": "node-1", "command": ["echo", text]}}
+        return scenario_file(tmp_path, containers=containers, traffic=[], chaos=[], judge=[rule], lasts="1s")
+
+    identity = as_json("sim", printing(known))["failures"][0]["id"]
+    assert as_json("sim", printing(f"{known}\n{further}"), "--accept", identity)["verdict"] == verdict
 
 
 @pytest.mark.parametrize("command", ["sim", "play"])

@@ -2,6 +2,7 @@
 
 import pytest
 
+from shoal.guest.kernel.build import Progress, find_or_build_kernel
 from tests.shoal.search.searches import SET, as_json, scenario_file
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), pytest.mark.usefixtures("namespaces")]
@@ -10,8 +11,11 @@ TRAFFIC = [SET | {"every": "100ms"}]
 
 @pytest.fixture(params=["live", "guest"])
 def command(request):
-    request.getfixturevalue("fuse" if request.param == "live" else "guest_kernel")
-    return ["play"] if request.param == "live" else ["sim", "--guest"]
+    if request.param == "live":
+        request.getfixturevalue("fuse")
+        return ["play"]
+    find_or_build_kernel(Progress(), downloads=True)
+    return ["sim", "--guest"]
 
 
 def test_search_gets_past_the_files_of_the_first_start(tmp_path, command):
