@@ -7,7 +7,7 @@ import os
 import threading
 import time
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
-from concurrent.futures import Executor, ThreadPoolExecutor
+from concurrent.futures import Executor
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
 from functools import lru_cache, partial
@@ -20,6 +20,7 @@ from shoal.cluster.testbed.compose.runner import read_model
 from shoal.cluster.testbed.refusals import check_scenario_is_playable
 from shoal.guest.archives.images import ONLY_REGISTRIES, ImageSources
 from shoal.guest.inputs import hashes_by_input_group, inputs_changed_since_run, save_run_input_hashes
+from shoal.guest.look_ahead import play_seeds_in_threads
 from shoal.guest.machine import GuestExitedEarly, GuestMachine
 from shoal.guest.messages import Play, Played, Reached, Said, Variation
 from shoal.guest.modes import why_no_fast_mode
@@ -28,7 +29,7 @@ from shoal.guest.preparation import PreparedGuestFiles
 from shoal.guest.processor import advice_for_differing_replay
 from shoal.guest.progress import Progress
 from shoal.guest.snapshots import SNAPSHOTS, SnapshotKey, boot_seed_for
-from shoal.pools.process_pool import assign_cpus, play_in_seed_order, play_seeds_on_dask
+from shoal.pools.process_pool import assign_cpus, play_seeds_on_dask
 from shoal.report.data_folders import FolderCopy
 from shoal.report.difference import first_difference
 from shoal.scenario.compose.project import DeployableComposeProject
@@ -303,18 +304,9 @@ class Experiment:
             job = _DaskWorkerJob(scenario_to_yaml(scenario), model, self._sources, self._boot.date, files)
             yield from play_seeds_on_dask(machines, partial(_play_seed_on_dask_worker, job), seeds)
             return
-        pool, cancelled = ThreadPoolExecutor(count := len(assign_cpus())), threading.Event()
-        try:
-            yield from play_in_seed_order(
-                pool,
-                partial(self.play_from_snapshot, scenario, cancelled=cancelled),
-                seeds,
-                2 * count,
-                on_wait,
-            )
-        finally:
-            cancelled.set()
-            pool.shutdown(cancel_futures=True)
+        yield from play_seeds_in_threads(
+            partial(self.play_from_snapshot, scenario), seeds, len(assign_cpus()), on_wait
+        )
 
 
 @dataclass(frozen=True, slots=True)
