@@ -36,6 +36,7 @@ from ..observe.swarm_events import SwarmEventEmitter
 from ..rpc.v1.node_pb2_grpc import add_NodeServiceServicer_to_server
 from ..state import keys
 from ..tasks import exception_event_fields
+from . import guest_loop
 from .builtin_images.root_trees import IMAGES_CACHE
 from .clock import SystemClock
 from .grpc.control import GrpcControlTransport, NodeService
@@ -112,7 +113,7 @@ def run(
     os.umask(0o077)  # only the node's user can use its sockets and files
     try:
         config.directory.mkdir(parents=True, exist_ok=True)
-        return asyncio.run(serve(config, ready=ready, supervision=supervision))
+        return guest_loop.run(serve(config, ready=ready, supervision=supervision))
     except (NodeError, StoreError, OSError) as error:
         print(f"node {config.name} cannot start: {error}", file=sys.stderr)  # noqa: T201
         return 1

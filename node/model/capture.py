@@ -30,6 +30,8 @@ class CaptureFilter(msgspec.Struct, frozen=True, kw_only=True):
     """With ``sealed``: also return the keys of those packets."""
     with_decisions: bool = False
     """Also return the node's decisions about all flows, from which a packet's path is built."""
+    batch_s: float = 0.0
+    """With ``passive``: collect frames for up to this time, unless the buffer fills."""
 
 
 class DecisionKind(StrEnum):

@@ -44,6 +44,8 @@ FRAMES_WAITING_MAX = 16_384
 """The size of the buffer, in frames, for a reader that falls behind."""
 PASSIVE_WAITING_MAX = 512
 """The buffer size of a passive capture, in frames. It must cost little time and memory under any load."""
+BATCH_FRAMES = PASSIVE_WAITING_MAX // 2
+"""So many frames are sent without waiting for the end of a filter's ``batch_s``."""
 TAKEN_BYTES_MAX = 120_000
 """The target size of one batch from take_frames(), unless that would be fewer than TAKEN_MIN frames."""
 FRESH_S = 0.5
@@ -198,6 +200,8 @@ class Capture:
         self._wall_offset_s = 0.0
         self.on_frame: Callable[[], None] = lambda: None
         """Called when a frame enters the empty buffer, or misses a filter that may be out of date."""
+        self.on_batch: Callable[[], None] = lambda: None
+        """Called when the buffer reaches BATCH_FRAMES."""
         self.refresh_filter()
         share = PASSIVE_WAITING_MAX if wanted.passive else FRAMES_WAITING_MAX
         self._room = CaptureRoom(share, is_shared=wanted.with_decisions)
@@ -232,6 +236,8 @@ class Capture:
         """Append a frame to the capture buffer or, if that is full, count it as missed. Never blocks."""
         if not self._at:
             self.on_frame()
+        elif len(self._at) == BATCH_FRAMES - 1:
+            self.on_batch()
         if self._room.reserve(point.segment):
             self._at.append(at)
             self._points.append(point)
@@ -243,6 +249,11 @@ class Capture:
     def has_unread_frames(self) -> bool:
         """Whether the capture buffer has frames that have not been read yet."""
         return bool(self._at)
+
+    @property
+    def has_full_batch(self) -> bool:
+        """Whether the capture buffer has at least BATCH_FRAMES."""
+        return len(self._at) >= BATCH_FRAMES
 
     def take_frames(self) -> CapturedFrames:
         """Remove and return the next batch of buffered frames; it is empty if there are none."""

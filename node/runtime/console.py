@@ -106,6 +106,11 @@ class ConsoleReader:
             self._forget(self)
             self._queue.put_nowait(None)
 
+    @property
+    def is_slow(self) -> bool:
+        """Whether ``wait_until_drained`` would wait."""
+        return not self._drained.is_set()
+
     async def wait_until_drained(self) -> None:
         """Wait until the client has at most SLOW_BYTES of output left to read, or this reader is closed."""
         await self._drained.wait()
@@ -217,6 +222,11 @@ class Console:
         self.forgotten = number
         self._log.extend(lines)
         self._log_bytes = sum(len(line.data) for line in self._log)
+
+    @property
+    def has_slow_readers(self) -> bool:
+        """Whether ``wait_for_slow_readers`` would wait."""
+        return any(reader.is_slow for reader in self._readers)
 
     async def wait_for_slow_readers(self) -> None:
         """Wait until no `docker logs` or `docker attach` client has a large backlog of unread output."""

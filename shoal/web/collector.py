@@ -45,15 +45,17 @@ class ClusterPoller:
         watched: Callable[[], Collection[str]],
         *,
         is_passive: bool = False,
+        batch_s: Callable[[], float] = lambda: 0.0,
         wait_for_change: Callable[[str, float], Awaitable[None]] | None = None,
     ) -> None:
         """Prepare to poll the cluster ``name``, and to record its activity in ``journal``.
 
         The callback ``watched`` returns the networks whose packets should be captured. With ``is_passive``,
         traffic on the fast path is only counted, not diverted for capture. A node's next poll waits for
-        ``wait_for_change(node_name, seconds_since_last_poll)``. Raises ClusterError.
+        ``wait_for_change(node_name, seconds_since_last_poll)``. ``batch_s`` returns how long a passive
+        capture may collect packets. Raises ClusterError.
         """
-        self._is_passive, self._wait_for_change = is_passive, wait_for_change
+        self._is_passive, self._wait_for_change, self._batch_s = is_passive, wait_for_change, batch_s
         self._has_updates = asyncio.Event()
         self.cluster = require_running_cluster(name)
         self._journal, self._watched = journal, watched
@@ -80,7 +82,7 @@ class ClusterPoller:
                 self._reconcile_tasks(self._desired_polling_tasks())
                 self._walks.record_completed_paths(time.monotonic())
                 self._has_updates.clear()
-                await asyncio.sleep(TICK_S)
+                await asyncio.sleep(max(TICK_S, self._batch_s()))
                 if self._wait_for_change and not self._walks.has_open_paths:
                     await self._has_updates.wait()
         finally:
@@ -115,7 +117,7 @@ class ClusterPoller:
             life = entry.config.name, entry.config.underlay_address, entry.state, repr(entry.process)
             wanted[life] = partial(self._poll_node, entry)
             if self._walks.watched and entry.state != "silent":
-                wanted[life, "packets"] = partial(self._capture_packets, entry.config)
+                wanted[life, "packets", self._batch_s()] = partial(self._capture_packets, entry.config)
         if self.cluster.is_remote:
             wanted["members"] = self._poll_swarm_members
         return wanted
@@ -187,7 +189,9 @@ class ClusterPoller:
         offset_s = 0.0 if self.cluster.is_simulated else self._wall_s
         is_passive = self._is_passive
         frame_bytes_max = FRAME_BYTES if is_passive else 0
-        wanted = CaptureFilter(with_decisions=True, passive=is_passive, frame_bytes_max=frame_bytes_max)
+        wanted = CaptureFilter(
+            with_decisions=True, passive=is_passive, frame_bytes_max=frame_bytes_max, batch_s=self._batch_s()
+        )
         async with connect_node(config, ANSWER_S) as client:
             while True:
                 with contextlib.suppress(NodeUnreachable, NodeError):  # the node may come later

@@ -43,6 +43,8 @@ class RunRecording:
     origin: float = 0.0
     keeps_output: bool = False
     """Whether to read the output of a live cluster's containers at the end."""
+    batch_s: float = 0.0
+    """How long the nodes of a live cluster may collect packets. It can change during the recording."""
     printed: ContainerOutput = field(default_factory=ContainerOutput)
     copies: list[FolderCopy] = field(default_factory=list)
     """The data folders as starting containers found them, for `--keep`."""
@@ -138,6 +140,7 @@ async def record_live_cluster(
         journal,
         lambda: _networks_to_capture(journal) if captures else (),
         is_passive=True,
+        batch_s=lambda: recording.batch_s,
         wait_for_change=testbed.wait_for_change if testbed.avoids_polling else None,
     )
     collecting = asyncio.create_task(collector.run())

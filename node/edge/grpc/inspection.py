@@ -130,6 +130,7 @@ class InspectionService:
                 if request.passive:
                     await _wait_for_frame(capture)
                     await self._clock.sleep(CAPTURE_PAUSE_S)  # one batch for each pause bounds its cost
+                    await _wait_for_batch(capture, request.batch_s - CAPTURE_PAUSE_S)
                 elif not caught.where:
                     pauses += 1
                     await self._clock.sleep(CAPTURE_PAUSE_S)
@@ -164,6 +165,16 @@ async def _wait_for_frame(capture: Capture) -> None:
         with suppress(TimeoutError):
             async with asyncio.timeout(PASSIVE_IDLE_S):
                 await has_frame.wait()
+
+
+async def _wait_for_batch(capture: Capture, timeout_s: float) -> None:
+    """Wait until a packet capture has a full batch, or until the timeout."""
+    if timeout_s > 0 and not capture.has_full_batch:
+        is_full = asyncio.Event()
+        capture.on_batch = is_full.set
+        with suppress(TimeoutError):
+            async with asyncio.timeout(timeout_s):
+                await is_full.wait()
 
 
 def resident_bytes() -> int:

@@ -19,12 +19,8 @@ async def copy_output(opened: int, stream: Literal[1, 2], console: Console) -> N
 
     Copying pauses while an attached client reads too slowly, which eventually blocks the program's writes.
     """
-    loop = asyncio.get_running_loop()
     try:
-        while True:
-            await _wait_until_ready(opened, loop.add_reader, loop.remove_reader)
-            if _copy_output_chunk(opened, stream, console) == 0:
-                return
+        while await _copy_while_readers_keep_up(opened, stream, console):
             await console.wait_for_slow_readers()
     except asyncio.CancelledError:
         drain_pipe(opened, stream, console)
@@ -32,6 +28,32 @@ async def copy_output(opened: int, stream: Literal[1, 2], console: Console) -> N
     finally:
         console.pipes.pop(opened, None)
         os.close(opened)
+
+
+async def _copy_while_readers_keep_up(opened: int, stream: Literal[1, 2], console: Console) -> bool:
+    """Return True when a client lags, and False at EOF.
+
+    The descriptor stays registered with the loop, which saves two system calls for each chunk.
+    """
+    loop = asyncio.get_running_loop()
+    has_more: asyncio.Future[bool] = loop.create_future()
+
+    def copy_chunk() -> None:
+        if has_more.done():
+            return
+        try:
+            if _copy_output_chunk(opened, stream, console) == 0:
+                has_more.set_result(False)
+            elif console.has_slow_readers:
+                has_more.set_result(True)
+        except Exception as error:  # noqa: BLE001 - the waiting task raises it
+            has_more.set_exception(error)
+
+    loop.add_reader(opened, copy_chunk)
+    try:
+        return await has_more
+    finally:
+        loop.remove_reader(opened)
 
 
 def drain_pipe(opened: int, stream: Literal[1, 2], console: Console) -> None:

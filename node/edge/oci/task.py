@@ -187,8 +187,12 @@ class RealContainerProcess:
             )
 
     async def write_stdin(self, data: bytes) -> None:
-        if self._input is not None:
-            own = os.dup(self._input)  # the original may be closed during the write
+        if self._input is None:
+            return
+        with contextlib.suppress(OSError):  # the pipe is full or closed, which the second attempt handles
+            data = data[os.write(self._input, data) :]
+        if data:
+            own = os.dup(self._input)  # the original may be closed during the wait
             try:
                 with contextlib.suppress(OSError):  # the program has closed its stdin
                     await write_input(own, data)

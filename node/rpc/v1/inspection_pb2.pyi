@@ -220,7 +220,7 @@ class EspKey(_message.Message):
     def __init__(self, source: _Optional[str] = ..., destination: _Optional[str] = ..., spi: _Optional[bytes] = ..., key: _Optional[bytes] = ...) -> None: ...
 
 class CaptureRequest(_message.Message):
-    __slots__ = ("container", "network", "expression", "drops_only", "frame_bytes_max", "passive", "sealed", "with_keys", "with_decisions")
+    __slots__ = ("container", "network", "expression", "drops_only", "frame_bytes_max", "passive", "sealed", "with_keys", "with_decisions", "batch_s")
     CONTAINER_FIELD_NUMBER: _ClassVar[int]
     NETWORK_FIELD_NUMBER: _ClassVar[int]
     EXPRESSION_FIELD_NUMBER: _ClassVar[int]
@@ -230,6 +230,7 @@ class CaptureRequest(_message.Message):
     SEALED_FIELD_NUMBER: _ClassVar[int]
     WITH_KEYS_FIELD_NUMBER: _ClassVar[int]
     WITH_DECISIONS_FIELD_NUMBER: _ClassVar[int]
+    BATCH_S_FIELD_NUMBER: _ClassVar[int]
     container: str
     network: str
     expression: str
@@ -239,7 +240,8 @@ class CaptureRequest(_message.Message):
     sealed: bool
     with_keys: bool
     with_decisions: bool
-    def __init__(self, container: _Optional[str] = ..., network: _Optional[str] = ..., expression: _Optional[str] = ..., drops_only: _Optional[bool] = ..., frame_bytes_max: _Optional[int] = ..., passive: _Optional[bool] = ..., sealed: _Optional[bool] = ..., with_keys: _Optional[bool] = ..., with_decisions: _Optional[bool] = ...) -> None: ...
+    batch_s: float
+    def __init__(self, container: _Optional[str] = ..., network: _Optional[str] = ..., expression: _Optional[str] = ..., drops_only: _Optional[bool] = ..., frame_bytes_max: _Optional[int] = ..., passive: _Optional[bool] = ..., sealed: _Optional[bool] = ..., with_keys: _Optional[bool] = ..., with_decisions: _Optional[bool] = ..., batch_s: _Optional[float] = ...) -> None: ...
 
 class CaptureResponse(_message.Message):
     __slots__ = ("interfaces", "points", "where", "at", "again", "lengths", "frames", "wall_offset_s", "left_out", "faults", "told_until", "keys", "decisions", "overflowed")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import importlib
 import os
 import resource
@@ -17,6 +18,8 @@ from shoal.linux import syscalls
 
 MS_RDONLY, MS_REMOUNT, MS_MOVE = 1, 0x20, 0x2000
 OPEN_FILES, OPEN_FILES_MAX = 65_536, 1 << 20
+GARBAGE_THRESHOLDS = (50_000, 20, 20)
+"""Makes garbage collection rare: imports and recordings create many objects, but few cycles."""
 UNLIMITED = (
     resource.RLIMIT_MEMLOCK,
     resource.RLIMIT_NPROC,
@@ -39,6 +42,7 @@ def main() -> None:
 
     The guest kernel stops when PID 1 exits.
     """
+    gc.set_threshold(*GARBAGE_THRESHOLDS)
     _mount_file_systems()
     os.environ.clear()
     os.environ.update(

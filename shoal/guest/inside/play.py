@@ -37,6 +37,7 @@ from shoal.guest.messages import (
 )
 from shoal.machine import timeouts
 from shoal.node.config import ConfigError
+from shoal.node.edge import guest_loop
 from shoal.node.errors import InvalidParameter, NodeError
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.docker.client import DockerClient
@@ -122,7 +123,7 @@ def play(device: GuestToHostConnection, asked: Deploy) -> None:
         with temporary_cluster(
             scenario, lambda _: None, asked.model, asked.etcd_members, saves_cpu=saves_cpu
         ) as name:
-            asyncio.run(_deploy_and_play(device, asked, scenario, name))
+            guest_loop.run(_deploy_and_play(device, asked, scenario, name))
     except (Unsupported, ImageTransferFailed, ClusterError, ConfigError, NodeError) as error:
         device.send(Unplayable(str(error)))
 
@@ -153,6 +154,7 @@ async def _deploy_and_play(
             notes = tuple(project.multi_host_notes(scenario)) if project else ()
             whole = project.add_networks_and_client_container(scenario) if project else scenario
             whole = with_selected_faults(whole, request.variation.faults)
+            recording.batch_s = testbed.choose_packet_batches(whole)
             player = TimelinePlayer(whole, testbed, request.seed, emit=emit, deployment=deployment)
             player.call_on_progress(lambda at, operations: device.send(Reached(at, operations)))
             with copy_data_folders(testbed, recording.copies, request.variation.copied):

@@ -17,12 +17,14 @@ from urllib.parse import quote
 
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.chaos.faults import FaultInjectionRequest
+from shoal.scenario.schema.model import ExpectStep, LifecycleStep, Scenario
 
 QUIET_S_MIN, QUIET_S_MAX = 2.0, 30.0
 """The time between polls of a quiet node. Its counters and its store view change without any event."""
 AFTERMATH_S = 0.05
 """How long after an event its effects may show, as the state "restarting" does after "die"."""
 RETRY_S = 0.5
+PACKET_BATCH_S = 0.5
 ACTIONS = ("create", "start", "die", "stop", "pause", "unpause", "rename", "destroy", "health_status")
 _FILTERS = quote(json.dumps({"type": ["container"], "event": ACTIONS}))
 
@@ -84,6 +86,22 @@ class GuestTestbed(LiveTestbed):
     def __init__(self, name: str, *, observes: bool, times_output: bool, follows: bool = True) -> None:
         super().__init__(name, observes=observes, follows=follows, is_new=True, times_output=times_output)
         self._events = {node: _NodeEventWatcher(config.socket_path) for node, config in self.configs.items()}
+
+    def choose_packet_batches(self, scenario: Scenario) -> float:
+        """Return how long nodes may collect packets before they report them; 0 for the usual short time.
+
+        Prompt reports cost more than forwarding the packets. A failed expectation or invariant needs them,
+        because it prints the latest packets, and a node that dies would take its batch along. A workload
+        that is judged by its history needs packets only for the HTML report.
+        """
+        needs_prompt_packets = scenario.invariants or any(
+            isinstance(step, ExpectStep) or (isinstance(step, LifecycleStep) and (step.node or step.nodes))
+            for step in scenario.timeline
+        )
+        if needs_prompt_packets or not any(traffic.model for traffic in scenario.traffic):
+            return 0.0
+        self._observes = False
+        return PACKET_BATCH_S
 
     async def wait_for_change(self, node: str, polled_ago_s: float) -> None:
         if node in dict(self.reachable_node_clients()):

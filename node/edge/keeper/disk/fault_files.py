@@ -18,6 +18,8 @@ FAULTS = "disk-faults"
 """The name of the directory for fault files, inside a node's directory."""
 NOTICE_S = 0.002
 """A server acts on a change of the directory after at most this time."""
+FINE_TICK_S, COARSE_TICK_S = 0.1, 2.1
+"""More than the step of a file system's timestamps, if they have fractions of a second, and if not."""
 HITS_MAX = 10_000_000
 """How many calls a server counts for one fault."""
 
@@ -72,7 +74,8 @@ class DiskFaultReader:
         """By the name of its file, each fault that is not healed. It may be over, or for another volume."""
         self._hits: dict[str, int] = {}
         self._listed: list[str] = []
-        self._next_look = 0.0
+        self._next_look = self._listed_at = self._tick_ends = 0.0
+        self._stamp_ns = -1
 
     def file_names(self, *, is_urgent: bool = False) -> list[str]:
         """List the directory that has the node's disk fault files and crash point files.
@@ -81,8 +84,21 @@ class DiskFaultReader:
         """
         if (moment := time.monotonic()) >= self._next_look or is_urgent:
             self._next_look = moment + NOTICE_S
-            self._rescan_directory()
+            if is_urgent or self._may_have_changed(moment):
+                self._rescan_directory()
         return self._listed
+
+    def _may_have_changed(self, moment: float) -> bool:
+        """Return whether the listing may be out of date. This takes one system call, and a listing seven.
+
+        Two changes can get the same timestamp. So a timestamp proves nothing until the directory was listed
+        a whole tick of the file system's clock after it first showed.
+        """
+        stamp_ns = os.fstat(self.directory).st_mtime_ns
+        if stamp_ns != self._stamp_ns:
+            self._stamp_ns = stamp_ns
+            self._tick_ends = moment + (FINE_TICK_S if stamp_ns % 10**9 else COARSE_TICK_S)
+        return self._listed_at < self._tick_ends
 
     def active_faults(self) -> dict[str, DiskFault]:
         """Return the disk faults that currently apply to this volume, keyed by the names of their files."""
@@ -107,7 +123,7 @@ class DiskFaultReader:
                 file.write(b".")
 
     def _rescan_directory(self) -> None:
-        known = {}
+        known, began = {}, time.monotonic()
         self._listed = os.listdir(self.directory)
         for name in self._listed:
             if name in self.known:
@@ -118,7 +134,7 @@ class DiskFaultReader:
                     open(self.open_fault_file(name, os.O_RDONLY)) as file,
                 ):
                     known[name] = DiskFault(**json.loads(file.readline()))
-        self.known = known
+        self.known, self._listed_at = known, began
         self._hits = {name: hits for name, hits in self._hits.items() if name in known}
 
     def open_fault_file(self, name: str, flags: int) -> int:

@@ -1,0 +1,46 @@
+"""An event loop for Shoal's own processes in the guest kernel, where system calls are expensive."""
+
+from __future__ import annotations
+
+import asyncio
+import selectors
+import time
+from collections.abc import Coroutine
+from typing import Any, TypeVar
+
+from .keeper.clocks import kernel_supports_clock_faults
+
+FRESH_S = 0.0005
+SKIPS_MAX = 8
+"""Computing takes no time in the guest, so FRESH_S alone would let a busy task keep the sockets waiting."""
+ResultT = TypeVar("ResultT")
+
+
+class _SparingSelector(selectors.EpollSelector):
+    """Skips a poll if the loop has other work, and has only just polled.
+
+    asyncio polls before each round of callbacks, and one message causes several rounds.
+    """
+
+    _fresh_until, _skips_left = 0.0, 0
+
+    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
+        if timeout == 0 and self._skips_left and time.monotonic() < self._fresh_until:
+            self._skips_left -= 1
+            return []
+        ready = super().select(timeout)
+        self._fresh_until, self._skips_left = time.monotonic() + FRESH_S, SKIPS_MAX
+        return ready
+
+
+def run(main: Coroutine[Any, Any, ResultT]) -> ResultT:
+    """Do what asyncio.run does, with fewer polls if this is the guest kernel."""
+    is_guest = kernel_supports_clock_faults()
+    with asyncio.Runner(loop_factory=_new_loop if is_guest else None) as runner:
+        return runner.run(main)
+
+
+def _new_loop() -> asyncio.AbstractEventLoop:
+    loop = asyncio.SelectorEventLoop(_SparingSelector())
+    asyncio.set_event_loop(loop)
+    return loop
