@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Lets a process have more scattered pages than the host's vm.max_map_count, and saves page faults.
+ * Lets a process have more scattered pages than the host's vm.max_map_count.
  *
  * Each address space of the guest is a process of the host, which has one mapping for each run of pages that are
  * neighbours in the guest's physical memory. Those mappings are only a cache of the page tables, as a TLB is. When the
@@ -15,8 +15,7 @@
 #include <kern_util.h>
 #include "seeded.h"
 
-#define PAGE_FAULT 14
-#define BLOCK_PAGES 16   /* how many pages one fault maps, in the hope that they are used next */
+#define BLOCK_PAGES 64   /* how many pages one fault maps, in the hope that they are used next */
 #define OWN_MAPPINGS 100 /* more than the host's process needs for itself */
 #define NOTICE "a process has reached vm.max_map_count\n" /* for ../machine.py */
 
@@ -26,6 +25,8 @@ static u64 pages_mapped[4096];
 int __real_map(struct mm_id *id, ulong address, ulong size, int protection, int fd, u64 offset);
 int __wrap_map(struct mm_id *id, ulong address, ulong size, int protection, int fd, u64 offset)
 {
+	if (seeded_has_no_mappings(id)) /* the child of a fork uses few of its pages, and they come at their first use */
+		return 0;
 	pages_mapped[id->pid % ARRAY_SIZE(pages_mapped)] += size / PAGE_SIZE;
 	if (protection == PROT_EXEC) /* nothing swaps, so a read need not fault to set the accessed bit */
 		protection |= PROT_READ;
@@ -58,7 +59,7 @@ void seeded_flush_mappings(void)
 		panic("the host cannot map a page of %s: error %d", current->comm, -error);
 }
 
-static pte_t *entry_of(struct mm_struct *mm, ulong address)
+pte_t *seeded_entry_of(struct mm_struct *mm, ulong address)
 {
 	pgd_t *pgd = pgd_offset(mm, address);
 
@@ -78,7 +79,7 @@ static pte_t *entry_of(struct mm_struct *mm, ulong address)
 }
 
 /* The rule of arch/um/kernel/tlb.c, which emulates the accessed and dirty bits by faults, and of __wrap_map. */
-static bool permits(pte_t entry, bool is_write)
+bool seeded_permits(pte_t entry, bool is_write)
 {
 	if (!pte_present(entry) || !pte_read(entry))
 		return false;
@@ -89,9 +90,9 @@ static bool permits(pte_t entry, bool is_write)
 bool seeded_map_again(struct faultinfo *fault)
 {
 	ulong address = FAULT_ADDRESS(*fault);
-	pte_t *entry = fault->trap_no == PAGE_FAULT ? entry_of(current->mm, address) : NULL;
+	pte_t *entry = fault->trap_no == PAGE_FAULT ? seeded_entry_of(current->mm, address) : NULL;
 
-	if (!entry || !permits(*entry, FAULT_WRITE(*fault)))
+	if (!entry || !seeded_permits(*entry, FAULT_WRITE(*fault)))
 		return false;
 	ulong first = pte_index(address), last = first, base = address & PMD_MASK;
 	pte_t *table = entry - first;
@@ -100,7 +101,7 @@ bool seeded_map_again(struct faultinfo *fault)
 		first--;
 	while (last < PTRS_PER_PTE - 1 && pte_val(table[last]) + PAGE_SIZE == pte_val(table[last + 1]))
 		last++;
-	if (has_room(&current->mm->context.id)) { /* a new stub, as after a snapshot */
+	if (has_room(&current->mm->context.id)) { /* a new stub, as after a fork or a snapshot */
 		first = round_down(pte_index(address), BLOCK_PAGES);
 		last = first + BLOCK_PAGES - 1;
 	}
@@ -109,29 +110,6 @@ bool seeded_map_again(struct faultinfo *fault)
 			set_pte_at(current->mm, base + i * PAGE_SIZE, &table[i], table[i]);
 	}
 	return true;
-}
-
-/* Gives a heap that grows page by page its next pages at once. Call it after a fault was handled. */
-void seeded_fault_ahead(struct faultinfo *fault)
-{
-	struct mm_struct *mm = current->mm;
-	ulong address = FAULT_ADDRESS(*fault) & PAGE_MASK, end = 0;
-	pte_t *entry = entry_of(mm, address - PAGE_SIZE);
-	int code;
-
-	if (fault->trap_no != PAGE_FAULT || !FAULT_WRITE(*fault) || !entry || !permits(*entry, true))
-		return;
-	mmap_read_lock(mm);
-	struct vm_area_struct *area = vma_lookup(mm, address);
-
-	if (area && vma_is_anonymous(area))
-		end = min(area->vm_end, address + BLOCK_PAGES * PAGE_SIZE);
-	mmap_read_unlock(mm);
-	for (address += PAGE_SIZE; address < end; address += PAGE_SIZE) {
-		entry = entry_of(mm, address);
-		if (!entry || !pte_none(*entry) || handle_page_fault(address, 0, true, true, &code))
-			return;
-	}
 }
 
 /* The kernel would send SIGSEGV, for example after the host's OOM killer, and the program would get the blame. */

@@ -102,9 +102,9 @@ void __wrap_segv_handler(int signal, void *info, struct uml_pt_regs *regs, void 
 	if (UPT_IS_USER(regs) && UPT_FAULTINFO(regs)->trap_no == GENERAL_PROTECTION && emulate(regs))
 		return;
 	seeded_status.faults++;
-	__real_segv_handler(signal, info, regs, context);
 	if (UPT_IS_USER(regs))
-		seeded_fault_ahead(UPT_FAULTINFO(regs));
+		seeded_fault_around(UPT_FAULTINFO(regs));
+	__real_segv_handler(signal, info, regs, context);
 }
 
 typedef struct seq_operations seq_operations;

@@ -17,6 +17,8 @@
 
 long syscall(long number, ...); /* of the host's C library */
 
+#define PAGE_FAULT 14 /* the number of the trap */
+
 enum { FROM_HOST = 3, TO_HOST, FIRST_ARCHIVE }; /* the host's file descriptors */
 
 /* The first bytes from the host. They are no boot arguments, which programs could read. */
@@ -47,7 +49,10 @@ void seeded_note_exit(struct uml_pt_regs *regs, int number);
 void seeded_note_error(struct uml_pt_regs *regs, int number);
 void seeded_flush_mappings(void);
 bool seeded_map_again(struct faultinfo *fault);
-void seeded_fault_ahead(struct faultinfo *fault);
+pte_t *seeded_entry_of(struct mm_struct *mm, ulong address);
+bool seeded_permits(pte_t entry, bool is_write);
+void seeded_fault_around(struct faultinfo *fault);
+bool seeded_has_no_mappings(struct mm_id *id);
 void seeded_skip_descriptor(struct mm_id *id);
 void seeded_receive(void *bytes, long size);
 void seeded_branch(void);

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0
 /*
- * Makes page faults cheaper in the fast mode, by replacing the signal handler of arch/um/kernel/skas/stub.c.
+ * Makes system calls and page faults cheaper in the fast mode, by replacing the signal handler of
+ * arch/um/kernel/skas/stub.c.
  *
  * The kernel's handler receives and closes the descriptor of the guest's memory for each mapping, and the new page
  * then faults once more in the host. This one keeps the descriptor, and populates what it maps. A hostile program could
  * get that descriptor from either handler, which is why the fast mode needs the jail.
+ *
+ * The kernel and a stub take turns on one processor. The one that is woken often runs at once, and answers before the
+ * other has begun to wait. So each says when it waits, and is woken only then.
  *
  * The handler runs in the stub, where only its own page of code and the stub's data exist. So it must call no
  * function, and use no variable of the kernel.
@@ -15,6 +19,8 @@
 #include <stub-data.h>
 #include "seeded.h"
 
+long __real_syscall(long number, ...);
+
 #ifdef FUTEX_IN_KERN /* older kernels have no fast mode */
 
 #define ARCH_SET_GS 0x1001
@@ -22,14 +28,44 @@
 #define MCONTEXT_OFFSET 40 /* in ucontext_t */
 enum { SOCKET, MEMORY }; /* the stub's descriptors */
 
-/* Whether the stub has MEMORY. The flag lies in the padding before its stack. */
-#define has_memory(data) (((volatile char *)(data))[offsetof(struct stub_data, sigstack) - 1])
-static_assert(offsetofend(struct stub_data, arch_data) < offsetof(struct stub_data, sigstack));
+/* These flags lie in the padding before the stub's stack. */
+#define flag(data, number) (((volatile char *)(data))[offsetof(struct stub_data, sigstack) - (number)])
+#define has_memory(data) flag(data, 1) /* the descriptor MEMORY */
+#define stub_waits(data) flag(data, 2)
+#define kernel_waits(data) flag(data, 3)
+static_assert(offsetofend(struct stub_data, arch_data) + 3 <= offsetof(struct stub_data, sigstack));
+
+/* Between passing the turn and reading the other's flag. A futex call does the same for the one that waits. */
+#define order_memory() __atomic_thread_fence(__ATOMIC_SEQ_CST)
+
+/* Returns whether the stub is new, so that its first queued call removes all mappings. */
+bool seeded_has_no_mappings(struct mm_id *id)
+{
+	struct stub_syscall *first = ((struct stub_data *)id->stack)->syscall_data;
+
+	return id->syscall_data_len > 0 && first->syscall == STUB_SYSCALL_MUNMAP && first->mem.length == STUB_START;
+}
 
 void seeded_skip_descriptor(struct mm_id *id)
 {
 	if (has_memory(id->stack))
 		id->syscall_fd_num = 0;
+}
+
+/* The kernel's side of taking turns. Its wait_stub_done_seccomp() cannot be wrapped, but its futex calls can. */
+long __wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
+{
+	volatile struct stub_data *data = (void *)a - offsetof(struct stub_data, futex);
+	long result = 0;
+
+	if (number != __NR_futex || (ulong)data % PAGE_SIZE)
+		return __real_syscall(number, a, b, c, d, e, f);
+	order_memory();
+	kernel_waits(data) = b == FUTEX_WAIT;
+	if (b == FUTEX_WAIT ? data->futex == FUTEX_IN_CHILD : stub_waits(data))
+		result = __real_syscall(number, a, b, c, d, e, f);
+	kernel_waits(data) = false;
+	return result;
 }
 
 static __always_inline long host(long number, long a, long b, long c, long d, long e, long f)
@@ -78,9 +114,13 @@ void __wrap_stub_signal_interrupt(int signal, void *info, void *context)
 	data->mctx_offset = context + MCONTEXT_OFFSET - (void *)data->sigstack;
 	while (true) {
 		data->futex = FUTEX_IN_KERN;
-		host(__NR_futex, (long)&data->futex, FUTEX_WAKE, 1, 0, 0, 0);
+		order_memory();
+		if (kernel_waits(data))
+			host(__NR_futex, (long)&data->futex, FUTEX_WAKE, 1, 0, 0, 0);
+		stub_waits(data) = true;
 		while (data->futex == FUTEX_IN_KERN)
 			host(__NR_futex, (long)&data->futex, FUTEX_WAIT, FUTEX_IN_KERN, 0, 0, 0);
+		stub_waits(data) = false;
 		data->err = data->syscall_data_len ? apply_mappings(data) : 0;
 		if (!data->err && !data->restart_wait)
 			break;
@@ -97,5 +137,15 @@ void __wrap_stub_signal_interrupt(int signal, void *info, void *context)
 #else
 
 void seeded_skip_descriptor(struct mm_id *id) {}
+
+bool seeded_has_no_mappings(struct mm_id *id)
+{
+	return false;
+}
+
+long __wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
+{
+	return __real_syscall(number, a, b, c, d, e, f);
+}
 
 #endif
