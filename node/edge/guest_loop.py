@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import selectors
+import sys
+import threading
 import time
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
 from .keeper.clocks import kernel_supports_clock_faults
@@ -34,7 +37,7 @@ class _SparingSelector(selectors.EpollSelector):
 
 
 def run(main: Coroutine[Any, Any, ResultT]) -> ResultT:
-    """Do what asyncio.run does, with fewer polls if this is the guest kernel."""
+    """Do what asyncio.run does, with fewer system calls if this is the guest kernel."""
     is_guest = kernel_supports_clock_faults()
     with asyncio.Runner(loop_factory=_new_loop if is_guest else None) as runner:
         return runner.run(main)
@@ -43,4 +46,19 @@ def run(main: Coroutine[Any, Any, ResultT]) -> ResultT:
 def _new_loop() -> asyncio.AbstractEventLoop:
     loop = asyncio.SelectorEventLoop(_SparingSelector())
     asyncio.set_event_loop(loop)
+    if sys.version_info < (3, 12):
+        _find_loop_without_getpid(loop)
     return loop
+
+
+def _find_loop_without_getpid(loop: asyncio.AbstractEventLoop) -> None:
+    """Replace the functions that return the running loop. In Python 3.11, each call checks for a fork."""
+    own_threads = {threading.get_ident()}
+    os.register_at_fork(after_in_child=own_threads.clear)
+
+    def with_shortcut(find: Callable[[], object]) -> Callable[[], object]:
+        return lambda: loop if threading.get_ident() in own_threads and loop.is_running() else find()
+
+    for module in asyncio, asyncio.events:
+        for name in "get_running_loop", "_get_running_loop":
+            setattr(module, name, with_shortcut(getattr(module, name)))

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import math
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
@@ -21,6 +21,7 @@ from shoal.cluster.hosts.client import HostUnreachable
 from shoal.cluster.hosts.host import Host
 from shoal.cluster.hosts.output import READ_BYTES_MAX
 from shoal.decoding import prepared
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.edge.telemetry.follower_files import (
     FILE_BYTES_MAX,
     Closed,
@@ -144,6 +145,8 @@ class LiveOutputCollector:
         self._transcript = ContainerOutputCollector(STARTING_S)
         self._journals: dict[str, _ContainerOutputJournal] = {}
         self._unfollowed: list[ContainerLogGap] = []
+        self.open_clients: Callable[[], Iterable[tuple[str, NodeClient]]] = tuple
+        """Returns clients to try first, by node. A new connection costs a TLS handshake."""
 
     async def start(self) -> None:
         """Start collecting container output, by creating a journal file for each node to write it to.
@@ -263,6 +266,10 @@ class LiveOutputCollector:
 
         Return None on success, and otherwise a ContainerLogGap that explains the failure.
         """
+        if (client := dict(self.open_clients()).get(node)) is not None:
+            with suppress(NodeUnreachable, NodeError):
+                await client.flush_container_output()
+                return None
         if not self._is_node_running(node):
             return ContainerLogGap("", f"{node} ended or was frozen before it had read all of it")
         try:

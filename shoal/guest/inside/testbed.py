@@ -85,6 +85,7 @@ class GuestTestbed(LiveTestbed):
 
     def __init__(self, name: str, *, observes: bool, times_output: bool, follows: bool = True) -> None:
         super().__init__(name, observes=observes, follows=follows, is_new=True, times_output=times_output)
+        self._output.open_clients = self.reachable_node_clients
         self._events = {node: _NodeEventWatcher(config.socket_path) for node, config in self.configs.items()}
 
     def choose_packet_batches(self, scenario: Scenario) -> float:
