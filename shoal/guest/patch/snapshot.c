@@ -116,12 +116,13 @@ static void reap(int branch)
 static void hold(void)
 {
 	void *memory = (void *)uml_physmem, *saved = host_memory(max_pfn * PAGE_SIZE);
-	ulong *used = used_pages();
+	ulong *used = used_pages(), page;
 	int holder = os_getpid(), branch;
 
 	syscall(__NR_madvise, saved, max_pfn * PAGE_SIZE, MADV_DONTFORK); /* both only save time */
 	syscall(__NR_madvise, saved, max_pfn * PAGE_SIZE, MADV_HUGEPAGE);
-	copy_changed(saved, memory, used);
+	for_each_set_bit(page, used, max_pfn) /* a comparison would fault once to read, and again to write */
+		memcpy(saved + page * PAGE_SIZE, memory + page * PAGE_SIZE, PAGE_SIZE);
 	if (syscall(__NR_prctl, PR_SET_CHILD_SUBREAPER, 1L))
 		panic("the host cannot wait for the processes of a branch");
 	while ((branch = fork()) > 0) {
