@@ -16,7 +16,7 @@ from shoal.node.edge.grpc.inspection import OBSERVERS_MAX
 from shoal.node.errors import InvalidParameter, NotFound, Unavailable
 from shoal.node.interfaces import Channel
 from shoal.node.model.capture import CapturedFrames, CaptureFilter
-from shoal.node.observe.captures import FRAMES_WAITING_MAX, PASSIVE_WAITING_MAX, TAKEN_MIN
+from shoal.node.observe.captures import BATCH_FRAMES, FRAMES_WAITING_MAX, PASSIVE_WAITING_MAX, TAKEN_MIN
 from shoal.node.wire import ethernet, icmp, ipv4
 from tests.support.rpc_nodes import Bench
 from tests.support.waiting import TIMEOUT_S, until
@@ -209,3 +209,15 @@ async def test_a_busy_network_leaves_room_for_the_others(bench: Bench, port: Por
             caught = await frames(answers)
             assert {point.segment for point in caught.points} == {"mine", "quiet"}
             assert caught.overflowed == ("mine",)
+
+
+async def test_a_long_batch_is_sent_before_the_buffer_overflows(bench: Bench, port: Port) -> None:
+    wanted = CaptureFilter(passive=True, batch_s=3600)
+    async with asyncio.timeout(TIMEOUT_S), bench.client.capture_packets(wanted) as answers:
+        await anext(answers)  # it names the interfaces
+        for _ in range(BATCH_FRAMES // 2):  # each is sent and delivered
+            bench.shown.switchboard.transmit(port, ping(TWO), 1.0)
+            await asyncio.sleep(0.001)
+        caught = await frames(answers)
+    assert len(caught.where) == BATCH_FRAMES
+    assert not caught.left_out

@@ -2,10 +2,11 @@
 
 import os
 from contextlib import nullcontext
+from types import SimpleNamespace
 
 import pytest
 
-from shoal.node.edge.keeper.disk import crash_files, seen_calls, status
+from shoal.node.edge.keeper.disk import crash_files, fault_files, seen_calls, status
 from shoal.node.edge.keeper.disk.fault_files import FAULTS, DiskFaultReader
 from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
 
@@ -57,3 +58,19 @@ def test_the_seen_calls_outlive_a_server_that_was_killed_within_a_line(tmp_path)
             file.write('["ren')
     os.close(directory)
     assert seen_calls.read(tmp_path) == {write: 11, sync: 1}
+
+
+@pytest.mark.parametrize(("first_ns", "later_s", "second_ns"), [(1, 0.01, 1), (0, 1.9, 0), (1, 60, 2)])
+def test_a_new_file_is_seen_even_within_one_timestamp(tmp_path, monkeypatch, first_ns, later_s, second_ns):
+    directory = os.open(tmp_path, os.O_RDONLY)
+    reader = DiskFaultReader(directory, "volume")
+
+    def names_at(now_s, stamp_ns):
+        os.utime(tmp_path, ns=(stamp_ns, stamp_ns))
+        monkeypatch.setattr(fault_files, "time", SimpleNamespace(monotonic=lambda: now_s))
+        return reader.file_names()
+
+    assert names_at(0, first_ns) == names_at(later_s, first_ns) == []
+    (tmp_path / "point.armed").touch()
+    assert names_at(100, second_ns) == ["point.armed"]
+    os.close(directory)
