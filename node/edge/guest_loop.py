@@ -13,9 +13,9 @@ from typing import Any, TypeVar
 
 from .keeper.clocks import kernel_supports_clock_faults
 
-FRESH_S = 0.0005
+INTERVAL_S = 0.0005
 SKIPS_MAX = 8
-"""Computing takes no time in the guest, so FRESH_S alone would let a busy task keep the sockets waiting."""
+"""Computing takes no time in the guest, so INTERVAL_S alone would let a busy task keep the sockets waiting."""
 ResultT = TypeVar("ResultT")
 
 
@@ -32,7 +32,7 @@ class _SparingSelector(selectors.EpollSelector):
             self._skips_left -= 1
             return []
         ready = super().select(timeout)
-        self._fresh_until, self._skips_left = time.monotonic() + FRESH_S, SKIPS_MAX
+        self._fresh_until, self._skips_left = time.monotonic() + INTERVAL_S, SKIPS_MAX
         return ready
 
 

@@ -45,7 +45,7 @@ def project(name: str) -> Iterator[Path]:
     with tempfile.TemporaryDirectory() as scratch:
         folder = Path(shutil.copytree(HERE / "searches" / name, f"{scratch}/{name}"))
         if build := SERVERS.get(name):
-            shutil.copy(build.folder() / Path(build.files[0]).name, folder / "app")
+            shutil.copy(build.folder() / Path(build.files[0]).name, folder / "mounted")
         yield folder / "search.yaml"
 
 
