@@ -10,9 +10,9 @@ from functools import partial
 import pytest
 
 from shoal.node.edge.clock import SystemClock
-from shoal.node.edge.oci.streams import copy_output, drain_pipe
-from shoal.node.model.output import STDOUT
-from shoal.node.runtime.console import LINE_BYTES_MAX, Console
+from shoal.node.edge.oci.streams import copy_output, drain_pipe, write_input
+from shoal.node.model.output import STDOUT, DockerAttachOptions
+from shoal.node.runtime.console import BACKLOG_BYTES_MAX, LINE_BYTES_MAX, Console
 
 LONG = b"x" * LINE_BYTES_MAX
 
@@ -71,3 +71,17 @@ def test_output_that_waits_in_a_pipe_is_not_lost():
         assert not console.pipes
 
     asyncio.run(copy())
+
+
+async def test_a_slow_reader_holds_up_the_program_and_loses_nothing():
+    console, data = Console(SystemClock()), b"x" * 3 * BACKLOG_BYTES_MAX
+    reader = console.attach_reader(DockerAttachOptions(stream=True, stdout=True))
+    ours, theirs = os.pipe2(os.O_NONBLOCK)
+    copying = asyncio.create_task(copy_output(ours, STDOUT, console))
+    copying.add_done_callback(lambda _: console.flush_and_close_readers())
+    writing = asyncio.create_task(write_input(theirs, data))
+    writing.add_done_callback(lambda _: os.close(theirs))
+    for _ in range(1000):
+        await asyncio.sleep(0)
+    assert not writing.done()
+    assert b"".join([output.data async for output in reader]) == data
