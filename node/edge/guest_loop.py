@@ -15,7 +15,7 @@ from .keeper.clocks import kernel_supports_clock_faults
 
 INTERVAL_S = 0.0005
 SKIPS_MAX = 8
-"""Computing takes no time in the guest, so INTERVAL_S alone would let a busy task keep the sockets waiting."""
+"""Computing takes no time in the guest, so INTERVAL_S alone would let a busy task starve the sockets."""
 ResultT = TypeVar("ResultT")
 
 

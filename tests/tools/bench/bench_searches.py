@@ -127,7 +127,7 @@ depend on which seed fails first, which is the same in every round.
             store_seed,
             (Row("a seed of a Python store of four programs, with all defaults", "s", most=0.03),),
         ),
-        _bug_benchmark("consul", "Consul 1.7.3 cannot start with an empty `node-id`", "node-id", 1 / 4),
+        _bug_benchmark("consul", "Consul 1.7.3 cannot start with an empty `node-id`", "node ID", 1 / 4),
         _bug_benchmark("nats", "a stale read of NATS 2.10.25", r"read \d+ at", 1 / 2),
         _bug_benchmark("redis", "Redis refuses its append-only file", "Bad file format", 1 / 3),
     ),
