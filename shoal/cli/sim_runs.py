@@ -104,9 +104,8 @@ class SimulationRunner:
         elif search and search.run_count:
             result = search.runs.worst_run
             scenario = with_detour(scenario, result.detour)
-            if self.request and (unfinished := self.request.seeds[search.run_count :]):
-                notes = _unfinished_run(engine, scenario, unfinished[0]).notes
-                result = replace(result, notes=(*result.notes, *notes))
+            if result.passed and self.request and (unfinished := self.request.seeds[search.run_count :]):
+                scenario, result = self.scenario, _unfinished_run(engine, scenario, unfinished[0])
         else:
             seed = self.request.seeds[0] if self.request else self.options["seed"]
             result = _unfinished_run(engine, scenario, seed)

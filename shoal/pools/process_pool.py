@@ -31,6 +31,7 @@ AHEAD = 16
 AHEAD_ELSEWHERE = 1024
 """How many seeds may be submitted ahead to a whole Dask cluster."""
 INTERRUPTS = signal.SIGINT, signal.SIGTERM, signal.SIGHUP
+PROGRESS_S = 1.0
 GRACE_S = 2
 """How long workers may take to end by themselves after Ctrl-C or SIGTERM."""
 SAFE_PATH = "PYTHONSAFEPATH"
@@ -108,7 +109,7 @@ def play_in_seed_order(
     begun = deque((seed, pool.submit(play, seed)) for seed in islice(waiting, ahead))
     while begun:
         due, future = begun.popleft()
-        while on_wait is not None and wait([future], timeout=1.0).not_done:
+        while on_wait is not None and wait([future], PROGRESS_S).not_done:
             on_wait(due)
         outcome = future.result()
         begun.extend((seed, pool.submit(play, seed)) for seed in islice(waiting, 1))

@@ -44,9 +44,11 @@ class SimulatedDataFolders:
         """Undo unsynced changes by the strict model. Raises Unsupported for another model."""
         if model != "strict":
             raise Unsupported("the simulator has only the strict disk model: use the guest kernel")
-        if obstacle := self._obstacle():
-            sentence = f"{self.name} gets no power failures or crash points, because {obstacle}: add --guest"
-            return PowerFailureDataLoss("", lambda: "it was only killed", obstacle=sentence)
+        if why_not_tried := self._why_not_tried():
+            sentence = (
+                f"{self.name} gets no power failures or crash points, because {why_not_tried}: add --guest"
+            )
+            return PowerFailureDataLoss("", lambda: "it was only killed", why_not_tried=sentence)
         watch = self.disk.watch_of(self.name)
         undone = {
             path: self.disk.volume(volume).simulate_power_failure(self.rng)
@@ -59,7 +61,7 @@ class SimulatedDataFolders:
             return loss
         return replace(loss, idle=f"{self.name} wrote nothing to {' or '.join(undone)}: check its `data`")
 
-    def _obstacle(self) -> str:
+    def _why_not_tried(self) -> str:
         """Say why a power failure would lose the wrong data here, or return ""."""
         watch = self.disk.watch_of(self.name)
         if not watch.volumes:

@@ -54,7 +54,8 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
             _append_with_ids(steps, until, recipe.generate_fault_steps(), math.inf)
             theme = f"is about {recipe.theme}, and " if recipe.theme else ""
             choices.append(f"this seed {theme}has turned on: {', '.join(recipe.kinds)}")
-            choices += disk_model_notes(chaos, scenario)
+            if "power-failure" in recipe.kinds:
+                choices += disk_model_notes(chaos, scenario)
         else:
             drawn = FaultGenerator(chaos, scenario, rng).generate_fault_steps()
             _append_with_ids(steps, until, drawn, chaos.until_s(scenario.lasts))

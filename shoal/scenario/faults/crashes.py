@@ -49,11 +49,13 @@ class CrashInjector:
             refused = self.record.record_fault_start(number, step)
             self.record.record_failed_injection(refused, str(error))
             if isinstance(error, Conflict):
-                refused.obstacle = f"{step.container} gets no power failures or crash points, because {error}"
+                refused.why_not_tried = (
+                    f"{step.container} gets no power failures or crash points, because {error}"
+                )
             facts = error.facts if isinstance(error, StepFailed) else FailureFacts.of_error(error)
             raise StepFailed(str(error), facts) from None
         armed = (
-            await folders.arm_crash_point(step.point, seed, (*self.tried.names, *self.tried.spared))
+            await folders.arm_crash_point(step.point, seed, self.tried.names_to_leave_out(step))
             if step.point
             else None
         )
@@ -126,7 +128,7 @@ class CrashInjector:
             return
         if step.power:
             fault.losses = [folders.cut_power(step.disk)]
-            fault.obstacle = fault.losses[0].obstacle
+            fault.why_not_tried = fault.losses[0].why_not_tried
 
 
 async def _wait_for_crash_point(

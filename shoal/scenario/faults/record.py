@@ -61,7 +61,7 @@ class Fault:
     """Returns the hit count of a fault that is not in the nodes' fault tables."""
     warnings: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
-    obstacle: str = ""
+    why_not_tried: str = ""
     """Why no fault of this kind can hit its target, if that has turned out."""
     losses: list[PowerFailureDataLoss] | None = None
     """For a power failure: what it did to the data folders of each container."""

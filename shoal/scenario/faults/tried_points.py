@@ -14,6 +14,8 @@ from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.schema.model import AnyStep, KillStep, WaitStep
 
 RUNNING_MISSES_MAX, RECOVERY_MISSES_MAX = 5, 2
+REPEATS_MAX = 7
+"""How often a sweep may cut the power once more before a sync. Chance decides how that tears the write."""
 MEMBER_MISSES_MAX = 2
 """The members of a cluster share most points, so their misses count together, but each gets this many."""
 
@@ -26,9 +28,10 @@ class TriedCrashPoints:
         self.spared: tuple[str, ...] = ()
         """The points that the scenario keeps sweeps away from."""
         self._record = record
+        self._before_syncs: set[str] = set()
         self._misses = Counter[tuple[str, bool]]()
         """By container and by whether it was down: how many kills of the sweep in a row have missed."""
-        self._running_misses = 0
+        self._running_misses = self._repeats = 0
         self._latest_kill: asyncio.Task[None] | None = None
 
     def is_down(self, container: str) -> bool:
@@ -38,11 +41,21 @@ class TriedCrashPoints:
             for fault in self._record.active_faults()
         )
 
+    def names_to_leave_out(self, step: KillStep) -> tuple[str, ...]:
+        """Return the points at which a kill of the sweep must not come."""
+        may_repeat = step.power and self._repeats < REPEATS_MAX and not self.is_down(step.container)
+        tried = (name for name in self.names if not (may_repeat and name in self._before_syncs))
+        return (*tried, *self.spared)
+
     def record_hit(self, point: CrashPointSpec) -> None:
         """Record a crash at a point that has all its fields."""
         assert point.call is not None, "the chooser returns whole points"
         assert point.when is not None
-        self.names[DiskCallPattern(point.call, point.file).point_name(point.when)] = None
+        name = DiskCallPattern(point.call, point.file).point_name(point.when)
+        self._repeats += name in self.names
+        self.names[name] = None
+        if (point.when, point.call) == ("before", "sync"):
+            self._before_syncs.add(name)
 
     def record_sweep_kill(self, crashing: asyncio.Task[None]) -> None:
         """Record the task of a kill for which the rest of the sweep must wait."""

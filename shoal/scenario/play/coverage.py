@@ -52,7 +52,10 @@ async def measure_coverage(run: Run, result: Result) -> Coverage | None:
         ),
         absences=len(went_on),
         went_on=sum(went_on),
-        untried=(*variant.undrawn, *dict.fromkeys(fault.obstacle for fault in drawn if fault.obstacle)),
+        untried=(
+            *variant.undrawn,
+            *dict.fromkeys(fault.why_not_tried for fault in drawn if fault.why_not_tried),
+        ),
     )
 
 

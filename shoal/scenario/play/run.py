@@ -13,10 +13,9 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from shoal.judge.verdict import Finding, Undecided, Verdict
+from shoal.judge.verdict import Finding, Undecided
 from shoal.node.tasks import TaskScope
 from shoal.scenario.automatic.observer import ProgramObserver
-from shoal.scenario.checks.disk_context import append_disk_fault_remarks
 from shoal.scenario.checks.evidence import Check, RunObservations
 from shoal.scenario.checks.result import result_from_observations
 from shoal.scenario.checks.started import has_user_programs_under_test
@@ -35,6 +34,7 @@ from shoal.scenario.observers.service_history import ServiceHistory
 from shoal.scenario.observers.stalls import StallDetector
 from shoal.scenario.observers.watches import LONGER, WatchRecorder
 from shoal.scenario.play.background import BackgroundStepRunner
+from shoal.scenario.play.finding_context import FindingContext
 from shoal.scenario.play.log import Emit, RunLog, ignore_progress
 from shoal.scenario.play.progress import WaitStepExecutor
 from shoal.scenario.play.script_hooks import ScriptActivityTracker
@@ -53,10 +53,8 @@ from shoal.scenario.results.outcomes import (
     SHOAL_IS_SOUND,
     STEP_SUCCEEDS,
     SWARM_RECOVERS,
-    CheckOutcome,
     Claim,
 )
-from shoal.scenario.results.output_excerpt import finding_with_recent_output
 from shoal.scenario.results.result import Result, StepResult
 from shoal.scenario.results.traffic_figures import traffic_results
 from shoal.scenario.schema import model
@@ -71,7 +69,6 @@ from shoal.scenario.workload.pace import interval_of_bursts
 from shoal.scenario.workload.traffic import BackgroundTrafficRunner
 from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
-from shoal.scenario.worlds.transcript import ContainerOutput
 
 
 class Run:
@@ -390,9 +387,8 @@ class Run:
         )
         checked = run_checks(evidence, leave_out)
         outcomes = log.all_outcomes([*checked.outcomes, *self.background.outcomes_of_unfinished_steps()])
-        if any(outcome.verdict.findings for outcome in outcomes):
-            await self.first_start.find_untouched_files()
-        outcomes = [self._with_context(outcome, output) for outcome in outcomes]
+        context = FindingContext(self.automatic, self.faults, self.first_start, output, log.outputs)
+        outcomes = await context.added_to(outcomes)
         result = result_from_observations(evidence, testbed.world, self.seed).with_outcomes(outcomes)
         traffic_names = [spec.name for spec in self.scenario.traffic]
         result = replace(
@@ -405,24 +401,6 @@ class Run:
             story=tuple(log.story),
         )
         return with_cause_from_evidence(with_accepted_failures(result, self.scenario.accept), output.lines)
-
-    def _with_context(self, outcome: CheckOutcome, output: ContainerOutput) -> CheckOutcome:
-        """Add the preceding errors, faults and container output to each finding of an outcome."""
-        verdict = outcome.verdict
-        if not verdict.findings:
-            return outcome
-        printed = [*output.lines, *self.log.outputs]
-        findings = [
-            self.automatic.add_context_to_replica_mismatch(finding, output) for finding in verdict.findings
-        ]
-        findings = [
-            append_disk_fault_remarks(finding, self.faults.faults.values(), self.first_start)
-            for finding in findings
-        ]
-        findings = [finding_with_recent_output(finding, printed) for finding in findings]
-        return outcome.with_verdict(
-            Verdict(tuple(findings), verdict.undecided, discounted=verdict.discounted)
-        )
 
     def _on_invariant_violated(self, broken: Finding) -> None:
         text = f"{broken.subject} is broken: {broken.sentence}"

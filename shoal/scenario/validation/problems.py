@@ -67,7 +67,7 @@ def acceptance_problems(scenario: Scenario) -> Iterator[Problem]:
     """Yield a problem for each entry of `accept` that cannot be the id of a failure of this scenario."""
     for number, text in enumerate(scenario.accept):
         if scenario.finding is not None:
-            yield ("accept", number), 'a saved finding checks one failure: accept it in "shoal try"'
+            yield ("accept", number), "a saved finding checks one failure, so it can accept none"
         elif not re.fullmatch(r"[a-z-]+:[a-z0-9-]+:[0-9a-f]{8}", text):
             yield ("accept", number), f'"{text}" is no id of a failure: copy one from the output'
 

@@ -94,7 +94,7 @@ class PowerFailureDataLoss:
     """Returns the calls that it is known to have undone, such as "the rename of a to b in /data"."""
     lost_paths: Callable[[], Sequence[str]] = lambda: ()
     """Returns the first paths in the container that are known to have lost a change."""
-    obstacle: str = ""
+    why_not_tried: str = ""
     """A sentence on why the engine has only killed the container; "" if it has cut the power."""
 
 
