@@ -109,7 +109,7 @@ def play_in_seed_order(
     begun = deque((seed, pool.submit(play, seed)) for seed in islice(waiting, ahead))
     while begun:
         due, future = begun.popleft()
-        while on_wait is not None and wait([future], PROGRESS_S).not_done:
+        while on_wait is not None and wait([future], timeout=PROGRESS_S).not_done:
             on_wait(due)
         outcome = future.result()
         begun.extend((seed, pool.submit(play, seed)) for seed in islice(waiting, 1))

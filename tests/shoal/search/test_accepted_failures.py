@@ -23,6 +23,7 @@ def test_search_reaches_the_other_crash_points_and_counts_what_it_accepts(tmp_pa
     assert result["workloads"][0]["lost"] == 0
 
 
+@pytest.mark.long
 def test_loss_behind_an_accepted_failure_is_found_and_replays(tmp_path, empty_pid):
     file = scenario_file(tmp_path, "empty-pid", "rewrite-in-place")
     output = shoal("sim", file, "--seeds", "5-5", "--accept", empty_pid).stdout

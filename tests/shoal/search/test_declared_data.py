@@ -38,6 +38,7 @@ def test_sweep_hits_both_sides_of_each_disk_call(tmp_path):
     assert {f"{when} {call}" for call in calls for when in ("before", "after")} <= set(hit)
 
 
+@pytest.mark.long
 def test_missing_sync_is_found_and_shrunk_in_the_simulator(tmp_path):
     output = shoal("sim", scenario_file(tmp_path, "no-sync", settle="2s"), "--seeds", 8, "--shrink").stdout
     assert "the power failure of db undid a write to log" in output
@@ -46,6 +47,7 @@ def test_missing_sync_is_found_and_shrunk_in_the_simulator(tmp_path):
     assert (again.returncode, "played in the simulator" in again.stdout) == (1, True)
 
 
+@pytest.mark.long
 def test_file_that_is_rewritten_in_place_is_lost_at_a_crash_point(tmp_path):
     result = as_json("sim", scenario_file(tmp_path, "rewrite-in-place"), "--seed", 5)
     assert "just after truncate 1 of /data/log" in result["failures"][0]["text"]
