@@ -43,6 +43,7 @@ FIXED = {
         "shoal/cluster/hosts/standalone.py ECHO_S",
         "shoal/course/isolation.py STOP_S",
         "shoal/course/script/in_guest.py END_OF_INPUT_S",
+        "shoal/pools/process_pool.py PROGRESS_S",
         "shoal/simulator/shim/threads/scheduler.py TICK_S",
         "shoal/web/server.py 0.1",
         "shoal/web/terminals.py KEY_S",
