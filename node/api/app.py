@@ -33,6 +33,7 @@ from .routes.services import ServiceRoutes
 from .routes.shared_files import SecretAndConfigRoutes
 from .routes.system import SystemRoutes
 from .routes.transfers import ImageTransferRoutes
+from .routes.tunnels import TunnelRoutes
 from .routes.volumes import VolumeRoutes
 
 ENGINE_HEADERS: Mapping[str, str] = {
@@ -73,6 +74,7 @@ class EngineApiApp:
             ContainerRoutes(backend, inspector, clock),
             ContainerProcessRoutes(backend, clock),
             ExecRoutes(backend),
+            TunnelRoutes(backend),
             ContainerFileRoutes(backend),
             ImageRoutes(backend, clock),
             ImageTransferRoutes(backend),

@@ -20,6 +20,7 @@ from ..model.container import (
 from ..model.output import DockerAttachOptions, DockerLogsOptions, Output
 from ..runtime.console import ConsoleReader
 from ..runtime.runtime import ContainerFileSystem
+from ..stack.sandbox import Sandbox
 from .instances import ContainerInstance, ContainerInstanceRegistry
 from .log_drivers import check_log_readable
 from .supervisor import ContainerSupervisor
@@ -72,6 +73,13 @@ class ContainerProcessApi:
                 ContainerExit(container.state.exit_code, container.state.error), "not-running"
             )
         return future
+
+    def running_sandbox_of(self, term: str) -> Sandbox:
+        """Return the sandbox of a running or paused container. Raises NotFound and Conflict."""
+        _, instance = self._instances.find_record_and_instance(term)
+        if not instance.is_running or instance.running_sandbox is None:
+            raise Conflict(f"container {term} is not running")
+        return instance.running_sandbox.sandbox
 
     async def find_container_after_restart(self, term: str) -> ContainerRecord:
         """Look up a container by name or id, waiting for any `docker restart` in progress to finish.

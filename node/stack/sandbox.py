@@ -12,8 +12,9 @@ import copy
 import random
 from collections.abc import Callable, Mapping
 
+from .. import errors
 from ..datapath.counters import Counters
-from ..interfaces import Clock
+from ..interfaces import AbortableConnection, Clock
 from ..model.address import format_ip, parse_ip, parse_mac
 from ..wire.ipv4 import Packet
 from . import streams
@@ -170,6 +171,15 @@ class Sandbox:
     ) -> TcpStream:
         """Open a TCP connection. Raises OSError ECONNREFUSED, ENETUNREACH, ... if it is not established."""
         return await streams.connect(self._namespace, self._sockets, (address, tcp_port), source, source_port)
+
+    async def open_tunnel(self, host: str, port: int) -> AbortableConnection:
+        """Connect to a name or an address as a real program would; to this sandbox if ``host`` is empty.
+
+        Raises OSError, or NotImplemented in the sandbox of a stub program.
+        """
+        raise errors.NotImplemented(
+            "a ready client needs a container with real programs, and this has a stub"
+        )
 
     def start_tcp_connect(self, remote: TextAddress, source: TextAddress = UNBOUND) -> TcpStream:
         """Start a non-blocking TCP connect. Raises OSError ENETUNREACH, EADDRNOTAVAIL."""

@@ -4,10 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import ipaddress
 import socket
 from collections.abc import Awaitable, Callable
 
-from ...stack.name_sockets import PORT, ByteStream
+import dns.exception
+import dns.message
+import dns.rdatatype
+
+from ...stack.name_sockets import ADDRESS, PORT, ByteStream
 from ...stack.sockets import Answer, TextAddress
 from ..sockets.stream import SocketStream
 
@@ -75,6 +80,22 @@ class KernelDnsSockets:
                 data = await loop.sock_recv(asked, DATAGRAM_BYTES_MAX)
                 if data[:2] == query[:2]:
                     return data
+
+    async def look_up(self, host: str) -> list[str]:
+        """Return an address as it is, or ask the container's name server for a name. Raises OSError."""
+        with contextlib.suppress(ValueError):
+            return [str(ipaddress.ip_address(host))]
+        if self._answer is None:
+            raise OSError("the container's networks have no name server")
+        for kind in (dns.rdatatype.A, dns.rdatatype.AAAA):
+            try:
+                query = dns.message.make_query(host, kind).to_wire()
+                answer = dns.message.from_wire(await self.query_upstream_server(ADDRESS, query)).answer
+            except dns.exception.DNSException as error:
+                raise OSError(str(error)) from None
+            if found := [str(record) for records in answer if records.rdtype == kind for record in records]:
+                return found
+        raise OSError("the name has no address")
 
     async def connect_to_upstream_server(self, server: str) -> ByteStream:
         opened = await self._open_socket(socket.SOCK_STREAM, _address_family(server))

@@ -7,6 +7,7 @@ to the namespace. The container's frames reach the switchboard through veth pair
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import itertools
 import random
@@ -25,9 +26,12 @@ from ..keeper.networks import InterfaceSpec
 from ..keeper.requests import NetworkRequestHandlers
 from ..keeper_client.connection import ANSWER_S, KeeperClient, KeeperError
 from ..keeper_client.files import write
+from ..sockets.stream import SocketStream
 from ..veth.wire import VethEnd, VethPortLink
 from .name_sockets import KernelDnsSockets
 
+TUNNEL_S = 10.0
+"""How long a tunnel may take to look up its server, and to connect."""
 _numbers = itertools.count(1)
 
 
@@ -168,8 +172,33 @@ class NetworkNamespaceSandbox(Sandbox):
         for path, text in etc_files.items():
             write(self._directory / "etc" / Path(path).name, text)
 
+    async def open_tunnel(self, host: str, port: int) -> SocketStream:
+        own = [
+            format_ip(assigned.address)
+            for interface in self.stack.interfaces.values()
+            for assigned in interface.addresses[:1]
+            if interface.name != LOOPBACK
+        ]
+        try:
+            async with asyncio.timeout(TUNNEL_S):
+                *others, last = await self._name_sockets.look_up(host) if host else ["127.0.0.1", *own]
+                for address in others:
+                    with contextlib.suppress(ConnectionRefusedError):
+                        return await self._connect_from_inside(address, port)
+                return await self._connect_from_inside(last, port)
+        except TimeoutError:
+            raise OSError(f"no answer within {TUNNEL_S:g} s") from None
+
+    async def _connect_from_inside(self, address: str, port: int) -> SocketStream:
+        family = socket.AF_INET6 if ":" in address else socket.AF_INET
+        opened = await self._open_socket(socket.SOCK_STREAM, family)
+        opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        return await SocketStream.connect(opened, (address, port))
+
     async def _open_socket(self, kind: int, family: int = socket.AF_INET) -> socket.socket:
         """Open a socket inside the container. Raises OSError."""
+        if not self._made:
+            raise OSError("the container has stopped")
         _, (opened,) = await self._made[0].call_with_descriptors(
             NetworkRequestHandlers.open_socket, (), ANSWER_S, self.network, kind, family
         )
