@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
@@ -118,6 +119,9 @@ class SimulatedTestbed(WorldListener):
         self, node: str, container: str, command: tuple[str, ...]
     ) -> ExecStreams:
         return await self.clients.start_interactive_exec(node, container, command)
+
+    def connect_tunnel(self, node: str, container: str, tunnel: socket.socket, host: str, port: int) -> None:
+        raise Unsupported("a ready client needs real programs: use a live cluster or the guest kernel")
 
     # -- nodes and faults -------------------------------------------------------------------------
 

@@ -7,6 +7,7 @@ and starts the nodes that it killed.
 from __future__ import annotations
 
 import asyncio
+import socket
 import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator, Sequence
@@ -24,7 +25,7 @@ from shoal.cluster.record import (
     ClusterTimedOut,
     require_live_cluster,
 )
-from shoal.cluster.testbed import attached, store_members
+from shoal.cluster.testbed import attached, store_members, tunnels
 from shoal.cluster.testbed.crash_logs import NodeCrashLogScanner
 from shoal.cluster.testbed.disks import LiveDiskFaultInjector
 from shoal.cluster.testbed.injected_faults import NodeFaultTracker
@@ -332,6 +333,9 @@ class LiveTestbed:
             await self._send_api_request(node, *interactive_exec_request(container, command)), container
         )
         return await attached.attach(self.configs[node].socket_path, identity)
+
+    def connect_tunnel(self, node: str, container: str, tunnel: socket.socket, host: str, port: int) -> None:
+        tunnels.connect_tunnel(self.configs[node].socket_path, container, tunnel, host, port)
 
     async def read_container_output(
         self, *, others: bool = False, with_lines: bool = True

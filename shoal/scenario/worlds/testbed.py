@@ -6,6 +6,7 @@ message names the world that can.
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
@@ -280,6 +281,13 @@ class Testbed(HostController, Protocol):
         self, node: str, container: str, command: tuple[str, ...]
     ) -> ExecStreams:
         """Start a command as `docker exec -i` does. Raises EngineApiError."""
+
+    def connect_tunnel(self, node: str, container: str, tunnel: socket.socket, host: str, port: int) -> None:
+        """Connect the new unix socket ``tunnel`` to a TCP port, as seen from inside a container.
+
+        An empty ``host`` is the container itself. This blocks, so call it in a thread. Raises OSError and
+        Unsupported.
+        """
 
     async def read_container_output(
         self, *, others: bool = False, with_lines: bool = True
