@@ -10,6 +10,7 @@ from shoal.node.model.ids import ALIAS_LABEL
 from shoal.node.model.reference import parse_image_reference
 from shoal.scenario.docker.commands import ContainerCommandRunner, TrackedContainer, last_line
 from shoal.scenario.docker.container_body import container_create_request_body
+from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.schema.containers import ScenarioContainer, ScenarioNetwork
 from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import Outcome, Testbed
@@ -26,6 +27,8 @@ class DockerClient(ContainerCommandRunner):
         super().__init__(testbed)
         self.ended_nodes: set[str] = set()
         """The nodes that were killed or restarted."""
+        self.unused_stores: list[WorkloadStore] = []
+        """The stores that the deployment has created for ready clients, until their workloads begin."""
         self.knows_all = True
         """Whether only this client has changed the swarm. If not, it cannot know what should be running."""
 

@@ -12,11 +12,17 @@ from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.models.table import FUNCTIONS, MODELS
 from shoal.scenario.schema.http_request import HttpRequest, Method, Statuses
 from shoal.scenario.schema.known_clients import KNOWN_CLIENTS, DatabaseClientPreset
+from shoal.scenario.schema.systems import LOGIN_KEYS, SYSTEMS
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 CLIENTS_MAX = 48
 """The most clients that all workloads of a run can have together."""
 SETTLE_S = 30.0
+READY_EVERY_S, READY_TRANSACTION_EVERY_S = 0.2, 0.05
+READY_REGISTERS = 3
+"""With several registers, the final reads can tell a replica that has skipped a write from a slow one."""
+SYSTEM_KEYS = ("consistency", "port", *LOGIN_KEYS)
+"""The keys that only a workload with `system` has."""
 
 
 class ScenarioCommand(Struct, frozen=True, kw_only=True):
@@ -75,10 +81,12 @@ Command: TypeAlias = tuple[str, ...] | str | ScenarioCommand | None
 
 if TYPE_CHECKING:
     ModelName: TypeAlias = str
+    SystemName: TypeAlias = str
     Level: TypeAlias = str
     _Commands = Struct
 else:
     ModelName = Literal[("", *MODELS)]
+    SystemName = Literal[("", *SYSTEMS)]
     Level = Literal[(*LEVELS,)]
     _FIELDS = [
         (name, Annotated[Command, msgspec.Meta(description=text)], None) for name, text in FUNCTIONS.items()
@@ -96,10 +104,12 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     source: str | tuple[str, ...] = msgspec.field(name="from")
     """The container that sends the requests. A workload can have a list of containers."""
     to: str = ""
-    """The target of the requests: a container, a service, or any name or address."""
+    """The target of the requests: a container, a service, or any name or address. With `system`, it is the
+    server, and by default each client uses the server in its own container."""
     every: Seconds | None = None
     """The minimum time between two requests. The default is 1s. In a workload, the interval applies to each
-    client, and defaults to 100ms. With a long-running `client` program, it defaults to 5ms."""
+    client, and defaults to 100ms. With a long-running `client` program, it defaults to 5ms. With `system`,
+    it defaults to 200ms, or 50ms for list-append."""
     kind: Literal["ping", "resolve", "fetch"] = "ping"
     """The kind of request to send: a ping, a DNS query (`resolve`), or an HTTP request (`fetch`)."""
     method: Method | None = None
@@ -120,8 +130,22 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     model: ModelName = ""
     """Turns this entry into a workload that tests the given data type. Clients run your commands for its
     operations, and Shoal judges the resulting history."""
+    system: SystemName = ""
+    """Runs the workload with Shoal's ready client for this system, in place of your commands."""
+    consistency: str | None = None
+    """The guarantee that a ready client asks its system for. Each system has its own values."""
+    port: int | None = None
+    """The TCP port of a ready client's server. The default is the system's usual port."""
+    user: str | None = None
+    """The user of a ready client. The default comes from the server's variables, such as POSTGRES_USER."""
+    password: str | None = None
+    """The password or token of a ready client. The default comes from the server's variables, such as
+    POSTGRES_PASSWORD."""
+    database: str | None = None
+    """The database in which a ready client creates its table or collection."""
     clients: int | None = None
-    """The number of clients in each container. The default is 2, or 5 for list-append."""
+    """The number of clients in each container. The default is 2, or 5 for list-append. It is 1 for the
+    ready clients of several members of Consul, etcd, NATS or ZooKeeper."""
     readers: int | None = None
     """The number of further clients in each container that only read. They go on while writes hang. The
     default is 0."""
@@ -130,7 +154,7 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     instead of starting a new command."""
     keys: int | None = None
     """How many different keys the workload uses at a time for the `{key}` placeholder. The default for
-    list-append is 5. A register workload can also use several keys."""
+    list-append is 5. A register workload can also use several keys, and has 3 with `system`."""
     appends: int | None = None
     """How many appends a list-append workload makes to a key before it uses a new key. The default is 32."""
     pause: Seconds | None = None
@@ -179,6 +203,8 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
         """The seconds between two requests: `every`, or its default."""
         if self.every is not None:
             return self.every
+        if self.system:
+            return READY_TRANSACTION_EVERY_S if self.has_command("begin") else READY_EVERY_S
         if self.client:
             return 0.005
         return 0.1 if self.model else 1.0
@@ -199,11 +225,15 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     def clients_per_container(self) -> int:
         """The number of clients in each container: `clients`, or its default."""
         usual = min(MODELS[self.model].clients, max(1, CLIENTS_MAX // max(1, len(self.source_containers))))
+        if self.system and not SYSTEMS[self.system].has_one_writer and len(self.source_containers) > 1:
+            usual = 1
         return usual if self.clients is None else self.clients
 
     @property
     def key_count(self) -> int:
         """The number of keys that the workload reads and writes; 0 if its commands take no key."""
+        if self.system and self.keys is None and MODELS[self.model].write_replaces:
+            return READY_REGISTERS
         return (MODELS[self.model].keys or 0) if self.keys is None else self.keys
 
     @property
@@ -233,8 +263,15 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
         return command if isinstance(command, ScenarioCommand) else ScenarioCommand(command=command or ())
 
     def has_command(self, function: str) -> bool:
-        """Return whether the scenario gives a command for a workload operation, such as "read" or "begin"."""
+        """Return whether the scenario or its ready client has a command for an operation, such as "begin"."""
+        if self.system and self.model:
+            return function in MODELS[self.model].functions | MODELS[self.model].optional
         return getattr(self, function) is not None
+
+    def for_deployment(self) -> ScenarioTraffic:
+        """Return a workload that has `system`, without the keys that matter only once its clients run."""
+        kept = {key: getattr(self, key) for key in ("system", "model", "to", *SYSTEM_KEYS)}
+        return ScenarioTraffic(source=self.source_containers, clients=1, **kept)
 
     def create_workload_model(self, rng: random.Random) -> WorkloadModel:
         """Create the workload's model, such as a set or a register, which chooses the clients' operations."""

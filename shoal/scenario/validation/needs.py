@@ -38,6 +38,7 @@ class EngineFeature(Enum):
     PROGRAMS = "a built-in image without stubs, such as `host` or `redis`"
     FILES = "`files` for another image than `python`"
     CAPABILITIES = "`cap_add`"
+    READY_CLIENT = "a workload with `system`"
     DAMAGE = "`damage`"
     CRASHES = "`kill` with `point`, `power` or `disk`"
     STORE_MEMBERS = "`store-member-lost`"
@@ -78,6 +79,10 @@ def needs(scenario: Scenario) -> Iterator[EngineRequirement]:
         yield EngineRequirement(EngineFeature.FINDING, ("finding",), "its experiments run in real time")
     if scenario.compose:
         yield EngineRequirement(EngineFeature.PROJECT, ("compose",), "a Compose project has real programs")
+    for number, traffic in enumerate(scenario.traffic):
+        if traffic.system:
+            reason = "a ready client needs real programs"
+            yield EngineRequirement(EngineFeature.READY_CLIENT, ("traffic", number, "system"), reason)
     for key, name in needed_images(scenario):
         yield from _engine_requirements_of_image(key, name)
     for key, program in all_programs(scenario):

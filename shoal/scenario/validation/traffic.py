@@ -11,7 +11,8 @@ from shoal.scenario.models.table import (
     MODELS,
 )
 from shoal.scenario.schema.background import CLIENTS_MAX as CLIENTS_MAX
-from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.schema.background import SYSTEM_KEYS, ScenarioTraffic
+from shoal.scenario.schema.systems import LOGIN_KEYS, SYSTEMS
 
 KEYS_MAX = 1000
 WORKLOAD_KEYS = (
@@ -28,6 +29,7 @@ WORKLOAD_KEYS = (
 )
 _QUOTED = re.compile(r"""'[^']*'|"[^"]*"|--.*""")
 _PERCENT = r"(100|[0-9]{1,2}(\.[0-9]{1,6})?)"
+_HOST = re.compile(r"[\w.-]*|([0-9a-fA-F]*:){2,7}[0-9a-fA-F.]*")
 PLACEHOLDERS = ("{value}", "{old}", "{client}")
 
 
@@ -35,6 +37,11 @@ def traffic_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], s
     """Yield (path in the entry, message) for each error of an entry of `traffic`."""
     if not 0.001 <= spec.every_s <= 3600:
         yield ("every",), "traffic comes every 1ms to 1h"
+    if spec.system:
+        yield from _ready_client_problems(spec)
+    for key in SYSTEM_KEYS:
+        if getattr(spec, key) is not None and not spec.system:
+            yield (key,), f'"{key}" belongs to a ready client: add system, such as "system: postgres"'
     if spec.model:
         yield from _workload_problems(spec)
         return
@@ -53,6 +60,29 @@ def traffic_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], s
     yield from _loss_and_latency_limit_problems(spec)
 
 
+def _ready_client_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
+    system, client = SYSTEMS[spec.system], f"the client of {spec.system}"
+    if spec.model not in system.models:
+        problem = f"has no model {spec.model}" if spec.model else "needs a model"
+        yield (
+            ("model" if spec.model else "system",),
+            f"{client} {problem}: choose from {', '.join(system.models)}",
+        )
+    if spec.consistency not in (None, *system.consistencies):
+        choices = ", ".join(system.consistencies)
+        yield ("consistency",), f'{client} has no consistency "{spec.consistency}": choose from {choices}'
+    if spec.port is not None and not 0 < spec.port < 1 << 16:
+        yield ("port",), "write a port from 1 to 65535"
+    if not _HOST.fullmatch(spec.to):
+        yield ("to",), "write only the server's name or address here, and its port in port"
+    for key in LOGIN_KEYS:
+        if getattr(spec, key) is not None and key not in system.login_keys:
+            yield (key,), f"{client} has no {key}: leave this out"
+    for key in (*FUNCTIONS, "client"):
+        if getattr(spec, key) is not None:
+            yield (key,), f'{client} brings its own commands: leave out either "{key}" or "system"'
+
+
 def _loss_and_latency_limit_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
     if isinstance(spec.may_lose, str) and not re.fullmatch(f"{_PERCENT} ?%", spec.may_lose):
         yield ("may_lose",), "write a number of requests, or a percentage up to 100, such as 5%"
@@ -69,7 +99,7 @@ def _loss_and_latency_limit_problems(spec: ScenarioTraffic) -> Iterator[tuple[tu
 def _workload_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], str]]:
     model = MODELS[spec.model]
     for key, is_set in (
-        ("to", spec.to),
+        ("to", spec.to and not spec.system),
         ("kind", spec.kind != "ping"),
         ("may_lose", spec.may_lose is not None),
         ("latency", bool(spec.latency)),
@@ -89,6 +119,8 @@ def _workload_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...],
             "write a share below 1, such as 0.2" if model.read else f"a {spec.model} has no reads",
         )
     yield from _workload_option_problems(spec)
+    if spec.system:
+        return
     needs = f"a {spec.model} has the commands {', '.join(model.functions)}"
     for function in FUNCTIONS:
         if getattr(spec, function) is not None and function not in model.functions | model.optional:
@@ -120,7 +152,7 @@ def _workload_option_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str
         yield ("client",), "a command has at least the name of a program"
     if client is not None and client.echo and "{mark}" not in client.echo:
         yield ("client", "echo"), "it must print {mark}, as in: print('{mark}')"
-    given = [function for function in model.optional if spec.has_command(function)]
+    given = [function for function in model.optional if getattr(spec, function) is not None]
     if given and not {"begin", "commit"} <= {*given}:
         yield (given[0],), "a transaction needs both begin and commit"
     if given and client is None:

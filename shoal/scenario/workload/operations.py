@@ -14,6 +14,7 @@ from msgspec import structs
 from shoal.judge import Outcome as Known
 from shoal.judge.history import OrderedTimestampSource, Phase
 from shoal.scenario.models.base import TRANSACTION, Request
+from shoal.scenario.ready.client import ReadyClient
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.workload.programs import ExecPerOperationClient, PersistentClientProcess
 from shoal.scenario.workload.recording import WorkloadRecording
@@ -36,7 +37,7 @@ class Client(NamedTuple):
 
     name: str
     container: str
-    program: ExecPerOperationClient | PersistentClientProcess
+    program: ExecPerOperationClient | PersistentClientProcess | ReadyClient
 
 
 class _CommandReply(NamedTuple):
@@ -97,8 +98,7 @@ class OperationRunner:
         operations.append(operation)
         is_final_read = phase in ("final", "marker") and operation.kind == "read"
         timeout_s = max(spec.timeout_s, FINAL_READ_S, spec.settle_s) if is_final_read else spec.timeout_s
-        work = self._run_transaction if request.function == TRANSACTION else self._execute_operation_command
-        reply, said, *_ = await work(client, request, timeout_s)
+        reply, said, *_ = await self._perform(client, request, timeout_s, phase)
         operation = structs.replace(
             operation,
             result=reply.result,
@@ -117,6 +117,19 @@ class OperationRunner:
         operations[place] = self._model.record_outcome(operation, is_refused=reply.is_refusal)
         return operations[place]
 
+    async def _perform(
+        self, client: Client, request: Request, timeout_s: float, phase: Phase
+    ) -> _CommandReply:
+        if isinstance(client.program, ReadyClient):
+            result = await client.program.perform(request, timeout_s, self._pause, may_lag=phase != "run")
+            if request.function != TRANSACTION:
+                self._check_read_for_preexisting_data(result.value)
+            elif result.outcome is Known.OK:
+                self.elements += sum(len(values) for verb, _, values in result.value if verb == "r")
+            return _CommandReply(OperationReply(result.outcome, result.value), result.said[:SAID_MAX])
+        work = self._run_transaction if request.function == TRANSACTION else self._execute_operation_command
+        return await work(client, request, timeout_s)
+
     def _fill_in_command(self, client: Client, request: Request) -> tuple[str, ...]:
         function, argument, key = request
         old, value = map(str, argument if isinstance(argument, tuple) else (None, argument))
@@ -129,6 +142,7 @@ class OperationRunner:
     async def _execute_operation_command(
         self, client: Client, request: Request, timeout_s: float
     ) -> _CommandReply:
+        assert not isinstance(client.program, ReadyClient), "a ready client has no commands"
         self._counts[request.function].unconfirmed += 1
         return self._parse_command_reply(
             request.function,

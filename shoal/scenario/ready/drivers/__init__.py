@@ -1,0 +1,1 @@
+"""The session of each system. A module is imported only when a workload needs its driver."""

@@ -1,0 +1,62 @@
+"""The ready client of Consul's key-value store."""
+
+from __future__ import annotations
+
+import json
+from base64 import b64decode
+from http import HTTPStatus
+from typing import Any
+
+from shoal.scenario.models.base import Request
+from shoal.scenario.ready.drivers.http_api import HttpSession
+from shoal.scenario.ready.session import OTHER_VALUE, NoEffect, Unconfirmed, Value
+
+
+class ConsulSession(HttpSession):
+    """Keeps each element of a set, and each register, under the key STORE/NUMBER."""
+
+    def connect(self) -> None:
+        super().connect()
+        if self.login.password:
+            self.headers["X-Consul-Token"] = self.login.password
+
+    def has_store(self, store: str) -> bool:
+        return bool(self._get(store))
+
+    def create_store(self, store: str) -> None:
+        self._put(store, 0)
+
+    def read(self, store: str, key: int, *, may_lag: bool) -> Value:
+        if self.spec.model == "set":
+            return tuple(int(name.rpartition("/")[2]) for name in self._get(f"{store}/", "keys"))
+        return self._get_register(f"{store}/{key}")[0]
+
+    def write(self, store: str, key: int, request: Request) -> None:
+        name = f"{store}/{request.argument if request.function == 'add' else key}"
+        if request.function == "cas":
+            old, new = request.argument
+            value, index = self._get_register(name)
+            if value != old or not self._put(f"{name}?cas={index}", new):
+                raise NoEffect(OTHER_VALUE)
+        elif not self._put(name, request.argument):
+            raise Unconfirmed("Consul has answered false")
+
+    def _get_register(self, name: str) -> tuple[int | None, int]:
+        """Return the value of a key, and the index of its last change."""
+        entries = self._get(name)
+        return (int(b64decode(entries[0]["Value"])), entries[0]["ModifyIndex"]) if entries else (None, 0)
+
+    def _get(self, name: str, *options: str) -> Any:
+        mode = () if self.consistency == "default" else (self.consistency,)
+        response, text = self.request("GET", f"/v1/kv/{name}?{'&'.join((*options, *mode))}")
+        if response.status == HTTPStatus.NOT_FOUND and "X-Consul-Index" in response.headers:
+            return []
+        if response.status != HTTPStatus.OK:
+            raise NoEffect(f"HTTP {response.status}: {text}")
+        return json.loads(text)
+
+    def _put(self, name: str, value: int) -> bool:
+        response, text = self.request("PUT", f"/v1/kv/{name}", str(value))
+        if response.status != HTTPStatus.OK or text.strip() not in ("true", "false"):
+            raise Unconfirmed(f"HTTP {response.status}: {text}")
+        return text.strip() == "true"

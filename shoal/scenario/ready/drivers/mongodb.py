@@ -1,0 +1,128 @@
+"""The ready client of MongoDB. It uses PyMongo, with a direct connection to one member."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+from urllib.parse import quote
+
+from pymongo import MongoClient, WriteConcern
+from pymongo.collection import Collection
+from pymongo.errors import OperationFailure
+from pymongo.read_concern import ReadConcern
+
+from shoal.scenario.models.base import Request
+from shoal.scenario.ready.drivers.unix_relay import unix_relay
+from shoal.scenario.ready.session import FOLLOWER, OTHER_VALUE, AccessDenied, NoEffect, Session, Value
+
+OWN_DATABASE = "shoal"
+UNAUTHORIZED, AUTHENTICATION_FAILED = 13, 18
+MAJORITY = WriteConcern("majority", j=True)
+WRITE_CONCERNS = {
+    "linearizable": MAJORITY,
+    "majority": MAJORITY,
+    "local": WriteConcern(1),
+    "default": WriteConcern(),
+}
+TEMPORARY_SERVER = "docker-entrypoint-temp-mongod.pid"
+"""The PID file of the server that the official image runs on the usual port while it creates the users."""
+_NOISE = re.compile(r"/\S+/server\.sock:? ?|(, full error| \(configured timeouts|, Timeout): .*", re.DOTALL)
+
+
+class MongodbSession(Session):
+    """Keeps each element of a set, and each register, as a document of the collection STORE."""
+
+    _is_primary = _is_standalone = False
+
+    def connect(self) -> None:
+        path = self.cleanup.enter_context(unix_relay(self.tunnels))
+        self._client: MongoClient[dict[str, Any]] = MongoClient(
+            f"mongodb://{quote(path, safe='')}",
+            username=self.login.user or None,
+            password=self.login.password or None,
+            authSource=self.login.database if self.spec.user and self.login.database else "admin",
+            directConnection=True,
+            retryReads=False,
+            retryWrites=False,
+            maxAdaptiveRetries=0,
+            serverMonitoringMode="poll",
+            heartbeatFrequencyMS=3_600_000,
+            serverSelectionTimeoutMS=int(self.timeout_s * 1000),
+        )
+        self.cleanup.callback(self._client.close)
+        self._database = self._client[self.login.database or OWN_DATABASE]
+        try:
+            self._ask_role()
+        except OperationFailure as error:
+            raise self._classified(error) from None
+
+    def has_store(self, store: str) -> bool:
+        try:
+            if self._is_temporary_server():
+                raise ConnectionError("the image is still initializing its database")
+            return store in self._database.list_collection_names()
+        except OperationFailure as error:
+            raise self._classified(error) from None
+
+    def create_store(self, store: str) -> None:
+        self._require_primary()
+        if not self.has_store(store):
+            self._database.create_collection(store, write_concern=MAJORITY, check_exists=False)
+
+    def read(self, store: str, key: int, *, may_lag: bool) -> Value:
+        level = None if self.consistency == "default" else self.consistency
+        if may_lag or self._is_standalone:
+            level = "local"
+        else:
+            self._is_primary &= level == "linearizable"  # a secondary would answer at the other levels
+            self._require_primary()
+        collection = self._database.get_collection(store, read_concern=ReadConcern(level))
+        if self.spec.model == "set":
+            return tuple(collection.distinct("_id"))
+        document = collection.find_one({"_id": key})
+        return None if document is None else int(document["v"])
+
+    def write(self, store: str, key: int, request: Request) -> None:
+        self._require_primary()
+        collection: Collection[dict[str, Any]] = self._database.get_collection(
+            store, write_concern=WRITE_CONCERNS[self.consistency]
+        )
+        if self.spec.model == "set":
+            collection.insert_one({"_id": request.argument})
+        elif request.function == "cas":
+            old, new = request.argument
+            if not collection.update_one({"_id": key, "v": old}, {"$set": {"v": new}}).matched_count:
+                raise NoEffect(OTHER_VALUE)
+        else:
+            operator = "$inc" if self.spec.model == "counter" else "$set"
+            collection.update_one({"_id": key}, {operator: {"v": request.argument}}, upsert=True)
+
+    def _require_primary(self) -> None:
+        """Raise NoEffect on a secondary. If a primary steps down, the next error ends the session."""
+        if not self._is_primary:
+            self._ask_role()
+        if not self._is_primary:
+            raise NoEffect(FOLLOWER)
+
+    def _ask_role(self) -> None:
+        hello = self._client.admin.command("isMaster")
+        if hello.get("isreplicaset"):
+            raise ConnectionError("this server is in no replica set yet: run rs.initiate() in `setup`")
+        self._is_primary = hello["ismaster"]
+        self._is_standalone = "setName" not in hello and hello.get("msg") != "isdbgrid"
+
+    def _is_temporary_server(self) -> bool:
+        try:
+            arguments = self._client.admin.command("getCmdLineOpts")["argv"]
+        except OperationFailure as error:
+            if error.code != UNAUTHORIZED:
+                raise
+            return False  # the temporary server allows everything
+        return any(argument.endswith(TEMPORARY_SERVER) for argument in arguments)
+
+    def _classified(self, error: OperationFailure) -> Exception:
+        is_denied = error.code in (UNAUTHORIZED, AUTHENTICATION_FAILED)
+        return AccessDenied(self.describe_error(error)) if is_denied else error
+
+    def describe_error(self, error: Exception) -> str:
+        return _NOISE.sub("", super().describe_error(error))

@@ -1,0 +1,95 @@
+"""The ready client of MySQL and MariaDB. It uses PyMySQL."""
+
+from __future__ import annotations
+
+import pymysql
+from pymysql.constants import ER
+
+from shoal.scenario.ready.drivers.sql import Rows, SqlSession
+from shoal.scenario.ready.session import AccessDenied, NoEffect
+
+OWN_DATABASE = "shoal"
+CONFLICTS = (ER.LOCK_DEADLOCK, ER.LOCK_WAIT_TIMEOUT, ER.CHECKREAD)
+"""The usual errors inside a transaction, after which the connection can roll back and go on."""
+DENIED = (
+    ER.ACCESS_DENIED_ERROR,
+    ER.DBACCESS_DENIED_ERROR,
+    ER.TABLEACCESS_DENIED_ERROR,
+    ER.HOST_NOT_PRIVILEGED,
+)
+
+
+class MysqlSession(SqlSession):
+    """A session with a source or a replica of MySQL or MariaDB."""
+
+    on_conflict = "on duplicate key update"
+
+    def connect(self) -> None:
+        self._connection = pymysql.Connection(
+            user=self.login.user,
+            password=self.login.password.encode(),
+            autocommit=True,
+            ssl_disabled=True,
+            defer_connect=True,
+        )
+        self.cleanup.callback(self._connection.close)
+        try:
+            self._connection.connect(self.tunnels.open())
+        except pymysql.Error as error:
+            raise self._classified(error) from None
+        if self.isolation_level:
+            self.execute(f"set session transaction isolation level {self.isolation_level}")
+        self._select_database()
+
+    def _select_database(self) -> bool:
+        """Select the workload's database. Return False if that is Shoal's own, and does not exist yet."""
+        try:
+            self._connection.select_db(self.login.database or OWN_DATABASE)
+        except pymysql.Error as error:
+            if self.login.database or error.args[0] != ER.BAD_DB_ERROR:
+                raise self._classified(error) from None
+            return False
+        return True
+
+    def is_primary(self) -> bool:
+        # The server's refusal is not enough: root can write to a replica, even to one that is read-only.
+        if self.execute("select @@read_only").rows[0][0] not in (0, "OFF"):
+            return False
+        for statement in ("show replica status", "show slave status"):
+            try:
+                return not self.execute(statement).rows
+            except pymysql.Error as error:
+                if error.args[0] == ER.SPECIFIC_ACCESS_DENIED_ERROR:
+                    break
+                if error.args[0] != ER.PARSE_ERROR:
+                    raise
+        return True
+
+    def has_store(self, store: str) -> bool:
+        return self._select_database() and (store,) in self.execute("show tables").rows
+
+    def create_store(self, store: str) -> None:
+        self.require_primary()
+        if not self._select_database():
+            self.execute(f"create database if not exists {OWN_DATABASE}")
+            self._select_database()
+        super().create_store(store)
+
+    def execute(self, statement: str) -> Rows:
+        try:
+            with self._connection.cursor() as cursor:
+                changed = cursor.execute(statement)
+                return Rows(cursor.fetchall(), changed)
+        except pymysql.Error as error:
+            raise self._classified(error) from None
+
+    def _classified(self, error: Exception) -> Exception:
+        # No error of a commit counts as a rollback, because plugins for replication reuse InnoDB's codes.
+        if error.args[0] in CONFLICTS and self._is_in_transaction:
+            return NoEffect(self.describe_error(error))
+        return AccessDenied(self.describe_error(error)) if error.args[0] in DENIED else error
+
+    def describe_error(self, error: Exception) -> str:
+        if isinstance(error, pymysql.Error) and len(error.args) == 2:
+            return f"{error.args[1]} (error {error.args[0]})"
+        return super().describe_error(error)

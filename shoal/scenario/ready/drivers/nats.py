@@ -1,0 +1,147 @@
+"""The ready client of NATS JetStream. It uses nats-py, on an event loop of its own."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import socket
+from base64 import b64decode
+from typing import Any
+
+from nats import errors
+from nats.aio.client import Client
+from nats.js.api import Header
+
+from shoal.scenario.docker.commands import NO_ANSWER
+from shoal.scenario.models.base import Request
+from shoal.scenario.ready.session import OTHER_VALUE, AccessDenied, NoEffect, Session, Unconfirmed, Value
+
+NO_MESSAGE, NO_STREAM, WRONG_LAST_SEQUENCE = 10037, 10059, 10071
+"""Values of `err_code` (nats-server: server/errors.json)."""
+REPLICAS_USUAL, REPLICAS_MAX = 3, 5
+
+
+class _TunnelLoop(asyncio.SelectorEventLoop):
+    """An event loop whose only connection is a socket that is already open."""
+
+    def __init__(self, tunnel: socket.socket) -> None:
+        super().__init__()
+        self._tunnel = tunnel
+
+    async def create_connection(self, protocol_factory: Any, *_address: Any, **_options: Any) -> Any:  # type: ignore[override]
+        return await super().create_connection(protocol_factory, sock=self._tunnel)
+
+
+async def _ignore_error(_: Exception) -> None:
+    """Replace the driver's log of errors. The requests report them."""
+
+
+class NatsSession(Session):
+    """Keeps each element of a set, and each register, as the last message of the subject STORE.NUMBER."""
+
+    has_own_timeout = True
+    _asking: asyncio.Task[Any] | None = None
+
+    def connect(self) -> None:
+        tunnel, login = self.tunnels.open(), self.login
+        greeting = tunnel.recv(1 << 16, socket.MSG_PEEK).partition(b"\r\n")[0]
+        if not greeting.startswith(b"INFO "):
+            raise ConnectionError("the server has not greeted as NATS does")
+        self._server_info = json.loads(greeting.removeprefix(b"INFO "))
+        runner = self.cleanup.enter_context(asyncio.Runner(loop_factory=lambda: _TunnelLoop(tunnel)))
+        self._loop, self._client = runner.get_loop(), Client()
+        self.cleanup.callback(lambda: runner.run(self._client.close()))
+        connecting = self._client.connect(
+            error_cb=_ignore_error,
+            closed_cb=self._cancel_request,
+            allow_reconnect=False,
+            user=login.user or None,
+            password=login.password if login.user else None,
+            token=None if login.user else login.password or None,
+        )
+        try:
+            runner.run(connecting)
+        except errors.Error as error:
+            if self._server_info.get("auth_required"):
+                raise AccessDenied(str(error)) from None
+            raise
+
+    async def _cancel_request(self) -> None:
+        """End the open request when the connection ends. The driver would wait for its timeout."""
+        if self._asking is not None:
+            self._asking.cancel()
+
+    def has_store(self, store: str) -> bool:
+        if not self._server_info.get("jetstream"):
+            raise ConnectionError("the server has no JetStream: start it with --jetstream")
+        return self._stream_state(store, {}, tolerated=NO_STREAM) is not None
+
+    def create_store(self, store: str) -> None:
+        servers = 1 if self.spec.to else len(self.spec.source_containers)
+        if servers == 1 and "cluster" in self._server_info:
+            servers = REPLICAS_USUAL
+        stream = {
+            "name": store,
+            "subjects": [f"{store}.*"],
+            "storage": "file",
+            "num_replicas": min(servers, REPLICAS_MAX),
+        }
+        self._request(f"$JS.API.STREAM.CREATE.{store}", stream)
+
+    def read(self, store: str, key: int, *, may_lag: bool) -> Value:
+        if self.spec.model != "set":
+            return self._get_register(store, key)[0]
+        subjects: dict[str, int] = {}
+        while True:  # a reply lists at most 100,000 subjects
+            state = self._stream_state(store, {"subjects_filter": f"{store}.*", "offset": len(subjects)})
+            page = state.get("subjects") or {}
+            subjects |= page
+            if not page or len(subjects) >= state["num_subjects"]:
+                return tuple(int(subject.rpartition(".")[2]) for subject in subjects)
+
+    def write(self, store: str, key: int, request: Request) -> None:
+        subject = f"{store}.{request.argument if request.function == 'add' else key}"
+        if request.function != "cas":
+            self._request(subject, request.argument)
+            return
+        old, new = request.argument
+        value, sequence = self._get_register(store, key)
+        condition = {Header.EXPECTED_LAST_SUBJECT_SEQUENCE.value: str(sequence)}
+        if value != old or self._request(subject, new, WRONG_LAST_SEQUENCE, condition) is None:
+            raise NoEffect(OTHER_VALUE)
+
+    def _get_register(self, store: str, key: int) -> tuple[int | None, int]:
+        """Return the last value of a subject, and its sequence number."""
+        query = {"last_by_subj": f"{store}.{key}"}
+        if (reply := self._request(f"$JS.API.STREAM.MSG.GET.{store}", query, NO_MESSAGE)) is None:
+            return None, 0
+        return int(b64decode(reply["message"]["data"])), reply["message"]["seq"]
+
+    def _stream_state(self, store: str, query: object, tolerated: int = 0) -> Any:
+        if (reply := self._request(f"$JS.API.STREAM.INFO.{store}", query, tolerated)) is None:
+            return None
+        if "cluster" in reply and not reply["cluster"].get("leader"):  # then any replica answers
+            raise NoEffect("the stream has no leader")
+        return reply["state"]
+
+    def _request(
+        self, subject: str, body: object, tolerated: int = 0, headers: dict[str, str] | None = None
+    ) -> Any:
+        """Send a request, and return its reply; None if that is the error with the code ``tolerated``."""
+        asking = self._client.request(subject, json.dumps(body).encode(), self.timeout_s, headers=headers)
+        self._asking = self._loop.create_task(asking)
+        try:
+            reply = json.loads(self._loop.run_until_complete(self._asking).data)
+        except errors.NoRespondersError as error:
+            raise Unconfirmed(str(error)) from None
+        except errors.TimeoutError:
+            # Across a network, an old connection could still be backing off long after a partition.
+            is_usable = self._client.is_connected and not self.spec.to
+            raise (Unconfirmed if is_usable else TimeoutError)(f"{NO_ANSWER} {self.timeout_s:g} s") from None
+        except asyncio.CancelledError:
+            raise ConnectionError("the server has closed the connection") from None
+        if (refusal := reply.get("error")) is None:
+            return reply
+        if refusal.get("err_code") != tolerated:
+            raise Unconfirmed(f"{refusal.get('description')} (error {refusal.get('err_code')})")
+        return None

@@ -1,0 +1,135 @@
+"""The ready client of Redis. It uses single connections of redis-py, which repeat no command."""
+
+from __future__ import annotations
+
+import socket
+from typing import Any, TypeAlias
+
+import redis
+from redis import exceptions
+
+from shoal.scenario.models.base import Request
+from shoal.scenario.ready.session import (
+    FOLLOWER,
+    OTHER_VALUE,
+    AccessDenied,
+    NoEffect,
+    Session,
+    Unconfirmed,
+    Value,
+)
+
+Command: TypeAlias = tuple[str | int, ...]
+REJECTIONS = ("ASK", "CLUSTERDOWN", "MASTERDOWN", "MISCONF", "MOVED", "NOREPLICAS", "OOM", "READONLY")
+"""The error codes with which processCommand, in Redis's server.c, rejects a command before it runs."""
+COMPARE_AND_SET = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('set', KEYS[1], ARGV[2])"
+
+
+class _TunnelConnection(redis.Connection):
+    """A connection over a socket that is already open. It cannot reconnect."""
+
+    def __init__(self, tunnel: socket.socket) -> None:
+        super().__init__(protocol=2, socket_timeout=None, driver_info=None)
+        self._tunnel = tunnel
+
+    def _connect(self) -> socket.socket:
+        return self._tunnel
+
+    def _host_error(self) -> str:
+        return "the server"
+
+
+class RedisSession(Session):
+    """Keeps its data under the keys STORE:NUMBER. In a Redis Cluster, it follows each key to its primary."""
+
+    def connect(self) -> None:
+        self._connections: dict[tuple[str, int], Any] = {}
+        self._owners: dict[str, tuple[str, int]] = {}
+        self._connection_to(self.tunnels.server)
+
+    def has_store(self, store: str) -> bool:
+        return bool(self._call(store, ("EXISTS", store))[0])
+
+    def create_store(self, store: str) -> None:
+        self._call(store, ("SET", store, 0))
+
+    def read(self, store: str, key: int, *, may_lag: bool) -> Value:
+        name = f"{store}:{key}"
+        if self.spec.model == "queue":
+            # A replica refuses to dequeue, but can tell that its queue is empty.
+            is_empty = may_lag and not self._call(name, ("LLEN", name))[0]
+            reply = None if is_empty else self._change(name, ("LPOP", name))
+        else:
+            commands: dict[str, Command] = {"set": ("SMEMBERS", name), "log": ("LRANGE", name, 0, -1)}
+            command = commands.get(self.spec.model, ("GET", name))
+            if may_lag or self.consistency == "local":
+                (reply,) = self._call(name, command)
+            else:
+                reply, role = self._call(name, command, ("ROLE",))
+                if role[0] != b"master":
+                    raise NoEffect(FOLLOWER)
+        if isinstance(reply, list):
+            return tuple(map(int, reply))
+        return None if reply is None else int(reply)
+
+    def write(self, store: str, key: int, request: Request) -> None:
+        name = f"{store}:{key}"
+        if request.function != "cas":
+            verbs = {"set": "SADD", "counter": "INCRBY", "queue": "RPUSH", "log": "RPUSH"}
+            self._change(name, (verbs.get(self.spec.model, "SET"), name, request.argument))
+        elif self._change(name, ("EVAL", COMPARE_AND_SET, 1, name, *request.argument)) is None:
+            raise NoEffect(OTHER_VALUE)
+
+    def _change(self, name: str, command: Command) -> Any:
+        """Send a command that writes, and wait for what `consistency` asks."""
+        if self.consistency == "save":  # in one packet, so that nobody reads the value before it is saved
+            return self._call(name, command, ("SAVE",))[0]
+        if self.consistency == "wait":
+            reply, replicas = self._call(name, command, ("WAIT", 1, max(1, int(self.timeout_s * 500))))
+            if not replicas:
+                raise Unconfirmed("no replica has acknowledged the write")
+            return reply
+        return self._call(name, command)[0]
+
+    def _call(self, name: str, *commands: Command) -> list[Any]:
+        """Send commands together to the server of the key ``name``. Only the first may change that key."""
+        server = self._owners.get(name, self.tunnels.server)
+        replies = self._exchange(server, commands)
+        if isinstance(moved := replies[0], exceptions.MovedError):
+            self._owners[name] = moved.host or server[0], moved.port
+            replies = self._exchange(self._owners[name], commands)
+        for number, reply in enumerate(replies):
+            if isinstance(reply, exceptions.ResponseError):
+                is_rejected = number == 0 and reply.status_code in REJECTIONS
+                raise (NoEffect if is_rejected else Unconfirmed)(str(reply))
+        return replies
+
+    def _exchange(self, server: tuple[str, int], commands: tuple[Command, ...]) -> list[Any]:
+        connection, replies = self._connection_to(server), []
+        connection.send_packed_command(connection.pack_commands(commands))
+        for _ in commands:
+            try:
+                replies.append(connection.read_response())
+            except exceptions.ResponseError as error:
+                replies.append(error)
+        return replies
+
+    def _connection_to(self, server: tuple[str, int]) -> Any:
+        if server not in self._connections:
+            self._connections[server] = _TunnelConnection(self.tunnels.open(server))
+            self.cleanup.callback(self._connections[server].disconnect)
+            self._log_in(server)
+        return self._connections[server]
+
+    def _log_in(self, server: tuple[str, int]) -> None:
+        """Authenticate, or check that the server needs no password."""
+        user, password = self.login.user, self.login.password
+        command: Command = ("PING",)
+        if user or password:
+            command = "AUTH", user or "default", password  # a user without a password accepts any
+        try:
+            (reply,) = self._exchange(server, (command,))
+        except exceptions.AuthenticationError as error:
+            raise AccessDenied(str(error)) from None
+        if isinstance(reply, exceptions.ResponseError) and reply.status_code not in REJECTIONS:
+            raise reply

@@ -1,0 +1,76 @@
+"""The common part of the sessions that speak SQL. All values in the statements are Shoal's own numbers."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Sequence
+from typing import Any, ClassVar, NamedTuple
+
+from shoal.scenario.models.base import Request
+from shoal.scenario.ready.session import FOLLOWER, OTHER_VALUE, NoEffect, Session, Value
+
+
+class Rows(NamedTuple):
+    """The rows that a statement has returned, and how many it has changed."""
+
+    rows: Sequence[Sequence[Any]]
+    changed: int
+
+
+class SqlSession(Session):
+    """Keeps each element of a set, each register and each list in a row of the table STORE (k, v)."""
+
+    on_conflict: ClassVar[str]
+    """The clause that turns an insert into an update."""
+    _is_in_transaction = False
+
+    @abstractmethod
+    def execute(self, statement: str) -> Rows:
+        """Execute one statement. Raises NoEffect if its error code says that it was rolled back."""
+
+    @abstractmethod
+    def is_primary(self) -> bool:
+        """Return whether the server is meant to take writes."""
+
+    @property
+    def isolation_level(self) -> str:
+        """The level to ask for, as SQL writes it; "" for the server's default."""
+        return "" if self.consistency == "default" else self.consistency.replace("-", " ")
+
+    def require_primary(self) -> None:
+        """Raise NoEffect on a replica, whose reads lag by design."""
+        if not (self._is_in_transaction or self.is_primary()):
+            raise NoEffect(FOLLOWER)
+
+    def create_store(self, store: str) -> None:
+        self.require_primary()
+        kind = "text" if self.spec.model == "list-append" else "bigint"
+        self.execute(f"create table if not exists {store} (k bigint primary key, v {kind})")
+
+    def read(self, store: str, key: int, *, may_lag: bool) -> Value:
+        if not may_lag:
+            self.require_primary()
+        if self.spec.model == "set":
+            return tuple(value for (value,) in self.execute(f"select v from {store}").rows)
+        rows = self.execute(f"select v from {store} where k = {key}").rows
+        if self.spec.model == "list-append":
+            return tuple(int(value) for (values,) in rows for value in values.split(","))
+        return int(rows[0][0]) if rows else None
+
+    def write(self, store: str, key: int, request: Request) -> None:
+        self.require_primary()
+        function, value, _ = request
+        if function in ("begin", "commit", "rollback"):
+            self._is_in_transaction = False
+            self.execute(function)
+            self._is_in_transaction = function == "begin"
+        elif function == "cas":
+            old, new = value
+            if not self.execute(f"update {store} set v = {new} where k = {key} and v = {old}").changed:
+                raise NoEffect(OTHER_VALUE)
+        elif self.spec.model == "set":
+            self.execute(f"insert into {store} values ({value}, {value})")
+        else:
+            updates = {"write": value, "add": f"{store}.v + 1", "append": f"concat({store}.v, ',{value}')"}
+            insert = f"insert into {store} values ({key}, '{value}')"
+            self.execute(f"{insert} {self.on_conflict} v = {updates[function]}")

@@ -1,0 +1,113 @@
+"""Defines Session, the blocking connection of one ready client to its server.
+
+An operation that returns is confirmed. One that raises NoEffect has failed. After any other exception, its
+outcome is unknown. A session never repeats a request that the server may have executed.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import socket
+import threading
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from typing import ClassVar, TypeAlias
+
+from shoal.scenario.docker.stores import Login
+from shoal.scenario.models.base import Request
+from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.schema.systems import SYSTEMS
+
+Value: TypeAlias = int | tuple[int, ...] | None
+"""The result of a read; None for a write, and for an empty register or queue."""
+FOLLOWER = "this server is not the primary"
+OTHER_VALUE = "the register has another value"
+
+
+class NoEffect(Exception):
+    """The operation has certainly changed nothing. The session stays usable."""
+
+
+class Unconfirmed(Exception):
+    """The operation may or may not take effect. The session stays usable."""
+
+
+class AccessDenied(Exception):
+    """The server has rejected the credentials."""
+
+
+class Tunnels:
+    """Opens the connections of one session from inside its container. Any thread can cut them."""
+
+    def __init__(self, connect: Callable[[socket.socket, str, int], None], spec: ScenarioTraffic) -> None:
+        self._connect = connect
+        self.server = spec.to, spec.port or SYSTEMS[spec.system].port
+        """The host and the port. An empty host is the container itself."""
+        self._lock = threading.Lock()
+        self._opened: list[socket.socket] = []
+        self._is_cut = False
+
+    def open(self, server: tuple[str, int] | None = None) -> socket.socket:
+        """Return a blocking connection to the workload's server, or to another one. Raises OSError."""
+        tunnel = socket.socket(socket.AF_UNIX)
+        with self._lock:
+            self._opened = [*(other for other in self._opened if other.fileno() >= 0), tunnel]
+        try:
+            self._connect(tunnel, *(server or self.server))
+            if self._is_cut:
+                raise ConnectionAbortedError("the client has given up")
+        except BaseException:
+            tunnel.close()
+            raise
+        return tunnel
+
+    def cut(self) -> None:
+        """End all connections, which wakes a driver that waits for a reply."""
+        with self._lock:
+            self._is_cut = True
+            for tunnel in self._opened:
+                with contextlib.suppress(OSError):  # the driver has closed it
+                    tunnel.shutdown(socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        """Close the sockets, once the driver no longer uses them."""
+        for tunnel in self._opened:
+            tunnel.close()
+
+
+class Session(ABC):
+    """One client's connection to a server. Its methods block, and one thread calls them all."""
+
+    has_own_timeout: ClassVar[bool] = False
+    """Whether it ends a request by itself after ``timeout_s``, and can then keep its connection."""
+
+    def __init__(self, spec: ScenarioTraffic, login: Login, tunnels: Tunnels) -> None:
+        self.spec, self.login, self.tunnels = spec, login, tunnels
+        self.consistency = spec.consistency or SYSTEMS[spec.system].consistencies[0]
+        self.timeout_s = spec.timeout_s
+        self.cleanup = contextlib.ExitStack()
+        """Frees the driver's resources, after the connections were cut."""
+
+    @abstractmethod
+    def connect(self) -> None:
+        """Connect, and log in."""
+
+    @abstractmethod
+    def has_store(self, store: str) -> bool:
+        """Return whether a table, a stream or a prefix of keys has this name. Followers answer, too."""
+
+    @abstractmethod
+    def create_store(self, store: str) -> None:
+        """Create a store. A repeated or late call must do no harm."""
+
+    @abstractmethod
+    def read(self, store: str, key: int, *, may_lag: bool) -> Value:
+        """Do the model's read. With ``may_lag``, a follower that would refuse it answers from its copy."""
+
+    @abstractmethod
+    def write(self, store: str, key: int, request: Request) -> None:
+        """Do one of the model's other functions."""
+
+    def describe_error(self, error: Exception) -> str:
+        """Return the text of a driver's error for the history."""
+        return str(error) or type(error).__name__
