@@ -12,6 +12,7 @@ from shoal.judge.verdict import Undecided
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.compose.replicas import expand_replica_names, replicas_of
 from shoal.scenario.docker.set_up import set_up
+from shoal.scenario.ready.preparation import prepare_stores
 from shoal.scenario.schema.roles import RoleNotResolved, role_problems, watch_problems
 from shoal.scenario.schema.rules import rule_problems
 from shoal.scenario.validation import limits
@@ -145,6 +146,7 @@ class ComposeAndTrafficMixin:
         ``model`` is the data type by which the history is judged. ``options`` are the commands, and the other
         keys of a `traffic` entry in a scenario file:
         ``workload("set", ["db"], add=["redis-cli", "sadd", "s", "{value}"], read=[...])``.
+        With ``system="redis"``, a ready client brings the commands; that raises Refused if it is not served.
         Raises ValueError. The swarm's verdict is undecided until ``finish`` is called on the result.
         """
         session = self._session
@@ -161,6 +163,13 @@ class ComposeAndTrafficMixin:
         )
         if spec.client_count + run.traffic.client_count() > CLIENTS_MAX:
             raise ValueError(f"all workloads together have at most {CLIENTS_MAX} clients")
+        if spec.system:
+            if not isinstance(run.testbed, LiveTestbed):
+                raise Refused("a ready client needs real programs: use shoal.live(), or pytest --shoal-live")
+            try:
+                self._session.wait_for(prepare_stores([spec], run.testbed, run.docker))
+            except StepFailed as error:
+                raise Refused(str(error)) from None
         self._session.note(f"start the {call} {spec.name}")
         self._session.wait_for(run.add_partial_scenario(part, is_scripted=True))
 

@@ -7,7 +7,9 @@ from dataclasses import dataclass
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.set_up import StartProject, run_setup_commands, set_up
 from shoal.scenario.observers.recovery import SwarmRecoveryCheck
+from shoal.scenario.ready.preparation import prepare_stores
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
 
@@ -22,7 +24,7 @@ DEPLOYED_KEYS = (
     "setup",
     "settings",
 )
-"""The only keys of a scenario that starting a cluster and `deploy` may read."""
+"""The only keys of a scenario that starting a cluster and `deploy` may read, besides the ready clients."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,18 +40,22 @@ class DeploymentResult:
 
 
 def deployment_only_scenario(scenario: Scenario) -> Scenario:
-    """Return a copy of a scenario with only the keys for deployment, and no timeline, traffic or checks."""
-    return Scenario(title="deployment", **{key: getattr(scenario, key) for key in DEPLOYED_KEYS})
+    """Return a copy of a scenario with only the keys for deployment, and no timeline or checks."""
+    keys = {key: getattr(scenario, key) for key in DEPLOYED_KEYS}
+    if ready := tuple(spec.for_deployment() for spec in scenario.traffic if spec.system):
+        keys |= {"traffic": ready, "lasts": Seconds(1.0)}  # a workload without time is not valid
+    return Scenario(title="deployment", **keys)
 
 
 async def deploy(
     scenario: Scenario, testbed: Testbed, docker: DockerClient, project: StartProject | None
 ) -> DeploymentResult:
-    """Create the networks, containers and services, and run the commands of `setup`."""
+    """Create the networks, containers and services, run `setup`, and prepare the ready clients."""
     try:
         await set_up(scenario, testbed, docker, project)
         await SwarmRecoveryCheck(testbed, docker).wait_for_propagation()
         await run_setup_commands(scenario, docker)
+        await prepare_stores(scenario.traffic, testbed, docker)
     except StepFailed as error:
         return DeploymentResult(docker, str(error), error.facts)
     return DeploymentResult(docker, "")

@@ -16,8 +16,11 @@ from dataclasses import replace
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
+from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.models.base import Request
+from shoal.scenario.ready.client import ReadyClient
+from shoal.scenario.ready.preparation import take_store
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload.checkups import CheckupReader
@@ -31,7 +34,7 @@ from shoal.scenario.workload.programs import (
 from shoal.scenario.workload.recording import WorkloadRecording
 from shoal.scenario.workload.settling import ROUND_S, FinalReadRunner, IsIntact, Unsettled
 from shoal.scenario.workload.verdict import judge_workload
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.scenario.worlds.testbed import StepFailed, Testbed
 
 OPERATIONS_MAX = 200_000
 ELEMENTS_MAX = 10_000_000
@@ -68,6 +71,7 @@ class WorkloadRunner:
         )
         self._checkups = CheckupReader(self._recording, faults, testbed.now)
         self._clients: dict[str, Client] = {}
+        self._store: WorkloadStore | None = None
         self._starts = {container: ClientStartThrottle(testbed) for container in spec.source_containers}
         self._is_stopping, self._has_stopped, self._is_over = (
             asyncio.Event(),
@@ -110,6 +114,8 @@ class WorkloadRunner:
         """
         try:
             try:
+                if self.spec.system:
+                    self._store = await take_store(self.spec, self._testbed, self._docker)
                 if self._model.begins_empty:
                     await self._check_initially_empty()
                 containers = [
@@ -120,6 +126,8 @@ class WorkloadRunner:
                 await asyncio.gather(
                     *(self._run_client(*pair, all_clients, confirmed) for pair in enumerate(containers))
                 )
+            except StepFailed as error:
+                self._recording.stopped = str(error)
             finally:
                 self._recording.ended = self._testbed.now()
                 self._has_stopped.set()
@@ -179,7 +187,11 @@ class WorkloadRunner:
             self._clients[name] = Client(name, container, self._create_command_executor(container))
         return self._clients[name]
 
-    def _create_command_executor(self, container: str) -> ExecPerOperationClient | PersistentClientProcess:
+    def _create_command_executor(
+        self, container: str
+    ) -> ExecPerOperationClient | PersistentClientProcess | ReadyClient:
+        if self._store is not None:
+            return ReadyClient(self._store, container, self._testbed, self._docker)
         if self.spec.client_spec is None:
             return ExecPerOperationClient(container, self._docker, self._tasks)
         return PersistentClientProcess(
