@@ -39,6 +39,7 @@ from shoal.scenario.files.yaml12 import (
     Yaml12Loader,
     parse_scalar_node,
 )
+from shoal.scenario.ready.logins import mask_password
 from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.model import AnyStep, ExecStep, RunStep, Scenario
 from shoal.scenario.schema.step import with_default_id
@@ -115,7 +116,11 @@ def read_file(
         value = with_secret_values(value, path.parent, read_model)
     except UnknownSecret as error:
         raise ScenarioError(f"{path}: {error}") from None
+    if isinstance(value, dict):
+        value.setdefault("title", path.name)
     scenario = scenario_from_parsed_yaml(value, positions, str(path))
+    for traffic in scenario.traffic:
+        mask_password(traffic.system, traffic.password)
     known_secrets.add_public_names([*scenario.containers, *scenario.services, *scenario.networks])
     if not quiet:
         announce_settings(str(path), scenario.settings)

@@ -34,6 +34,7 @@ def schema() -> dict[str, Any]:
         "description": "The version of this format. Shoal refuses a file of a newer one.",
     }
     whole["$defs"]["Scenario"]["patternProperties"] = {"^x-": {}}
+    whole["$defs"]["Scenario"]["required"].remove("title")  # a file is named after itself
     return whole
 
 

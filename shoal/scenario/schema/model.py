@@ -305,7 +305,7 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """One scenario file."""
 
     title: str
-    """The name of the scenario in summaries and reports."""
+    """The name of the scenario in summaries and reports. The default is the name of its file."""
     about: str = ""
     """A longer description, for the report."""
     nodes: int = 3
