@@ -34,6 +34,7 @@ def check(files: tuple[Path, ...], as_json: bool) -> int:
     """Validate scenario files, and report each error with its line and column.
 
     Also list the settings that act on this machine, such as those that start a program or write a file.
+    Suggest a ready client for each server that has one.
     """
     from shoal.scenario.files.load import ScenarioError
     from shoal.scenario.files.node_settings import setting_notices
@@ -41,7 +42,7 @@ def check(files: tuple[Path, ...], as_json: bool) -> int:
     checked: list[dict[str, Any]] = []
     for file in files:
         try:
-            scenario = _load_for_check(file)
+            scenario, suggestions = _load_for_check(file)
         except ScenarioError as error:
             print_error(str(error))
             checked.append({"file": str(file), "error": str(error), "settings": []})
@@ -50,28 +51,35 @@ def check(files: tuple[Path, ...], as_json: bool) -> int:
         checked.append({"file": str(file), "error": "", "settings": [asdict(notice) for notice in notices]})
         if not as_json:
             click.echo(f"{file}: {scenario.title} ({scenario.nodes} nodes, {len(scenario.timeline)} steps)")
-            for notice in notices:
+            for notice in (*notices, *suggestions):
                 click.echo(f"{file}: {notice}")
     if as_json:
         print_json(checked)
     return 2 if any(entry["error"] for entry in checked) else 0
 
 
-def _load_for_check(file: Path) -> Scenario:
-    """Read and validate a scenario, with its Compose project if possible. Raises ScenarioError."""
+def _load_for_check(file: Path) -> tuple[Scenario, list[str]]:
+    """Validate a scenario, with its Compose project if possible. Raises ScenarioError.
+
+    Return the scenario, and the suggestions of ready clients.
+    """
     from shoal.cluster.testbed.compose.runner import InvalidComposeProject, read_model
+    from shoal.scenario.compose.servers import ready_client_suggestions
     from shoal.scenario.files.load import ScenarioError, read_file, resolve_references
+    from shoal.scenario.files.projects import read_project_with_default_variables
     from shoal.scenario.worlds.testbed import Unsupported
 
     try:
         scenario, positions = read_file(file, quiet=True, read_model=read_model)
-        return resolve_references(scenario, positions, file, read_model=read_model)
+        scenario = resolve_references(scenario, positions, file, read_model=read_model)
+        project = read_project_with_default_variables(scenario, read_model) if scenario.compose else None
     except InvalidComposeProject as error:
         raise ScenarioError(f"{file}: {error}") from None
     except Unsupported as error:  # Compose is missing, or a variable that the caller of a run sets
         click.echo(f"{file}: its project is not checked: {error}", err=True)
         scenario, positions = read_file(file, quiet=True)
-        return resolve_references(scenario, positions, file)
+        scenario, project = resolve_references(scenario, positions, file), None
+    return scenario, list(ready_client_suggestions(scenario, project))
 
 
 @command.command()

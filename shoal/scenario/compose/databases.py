@@ -15,6 +15,7 @@ from typing import Any
 from shoal.node.model.access import is_path_in_folders
 from shoal.scenario.compose.binds import Bind
 from shoal.scenario.compose.deploy import Service
+from shoal.scenario.schema.systems import SYSTEMS
 
 IMAGES = frozenset((
     "activemq", "activemq-artemis", "activemq-classic", "arangodb", "cassandra", "clickhouse",
@@ -77,6 +78,21 @@ def holds_database(bind: Bind, service: Service, image: Mapping[str, Any]) -> bo
     return is_server and not os.path.isfile(bind.source) and not is_path_in_folders(bind.target, *NOT_DATA)
 
 
+def system_of(service: Service) -> str:
+    """Return the name of the ready client for the server that a service runs, or ""."""
+    programs = _programs_of(service, {})
+    if "redis-sentinel" in programs or "--sentinel" in " ".join(service.get("command") or ()):
+        return ""
+    by_image = [name for name, system in SYSTEMS.items() if _image_name(service) in system.images]
+    if by_image and _runs_server(service, {}):
+        return by_image[0]
+    return next((name for name, system in SYSTEMS.items() if not programs.isdisjoint(system.programs)), "")
+
+
+def _image_name(service: Service) -> str:
+    return str(posixpath.basename(service.get("image", "")).partition("@")[0].partition(":")[0])
+
+
 def _is_project_folder(bind: Bind) -> bool:
     return os.path.isdir(bind.source) and any(bind.source.glob("*compose.y*ml"))
 
@@ -87,8 +103,7 @@ def _has_data_mount(service: Service, image: Mapping[str, Any]) -> bool:
 
 
 def _is_server_image(service: Service, image: Mapping[str, Any]) -> bool:
-    name = posixpath.basename(service.get("image", "")).partition("@")[0].partition(":")[0]
-    return name in IMAGES or any(map(_is_server_port, image.get("ExposedPorts") or ()))
+    return _image_name(service) in IMAGES or any(map(_is_server_port, image.get("ExposedPorts") or ()))
 
 
 def _is_server_port(port: str | int) -> bool:

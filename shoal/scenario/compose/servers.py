@@ -1,0 +1,26 @@
+"""Suggests a ready client for the servers that it recognizes in a scenario."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from shoal.scenario.compose.databases import system_of
+from shoal.scenario.compose.placed import ComposeProjectOnHosts
+from shoal.scenario.schema.model import Scenario
+
+
+def ready_client_suggestions(scenario: Scenario, project: ComposeProjectOnHosts | None) -> Iterator[str]:
+    """Yield a sentence for each system whose servers no ready client of the scenario tests."""
+    systems = {
+        name: system_of({"image": container.image, "command": container.command})
+        for name, container in scenario.containers.items()
+    }
+    if project is not None:
+        for name, service in project.services_in_dependency_order.items():
+            systems |= dict.fromkeys(project.containers_of(name), system_of(service))
+    tested = {name for spec in scenario.traffic if spec.system for name in (*spec.source_containers, spec.to)}
+    for system in sorted({*systems.values()} - {""}):
+        servers = [name for name in systems if systems[name] == system]
+        if tested.isdisjoint(servers):
+            entry = f"{{system: {system}, model: set, from: [{', '.join(servers)}]}}"
+            yield f"Shoal has a ready client for {system}. To use it, add to traffic: {entry}"
