@@ -49,7 +49,9 @@ def images() -> dict[str, Made]:
         ETCD: image(
             [*common, etcd], {"Cmd": ["/usr/local/bin/etcd"], "WorkingDir": "/var/lib/etcd", "Env": [PATH]}
         ),
-        "nats:2.10": image([archive(entry("nats-server", nats, mode=0o755))]),
+        "nats:2.10-alpine": image(
+            [*common, archive(entry("usr/bin/nats-server", nats, mode=0o755))], {"Env": [PATH]}
+        ),
         "python:3.11-slim": image([*common, python], {"Env": [PATH]}),
         PATRONI: image([*common, folders], {"User": "postgres", "Env": [PATH]}),
     }
@@ -57,11 +59,11 @@ def images() -> dict[str, Made]:
 
 def mongodb() -> dict[str, Made]:
     """The image of MongoDB."""
-    prefix = cache() / "mongodb-4.2"
+    prefix = cache() / "mongodb-5.0"
     if not (prefix / "bin/mongod").exists():
         create = [need_command("micromamba", "micromamba"), "create", "--quiet", "--yes", "--prefix", prefix]
         subprocess.run(
-            [*create, "--override-channels", "--channel", "conda-forge", "mongodb=4.2.15"], check=True
+            [*create, "--override-channels", "--channel", "conda-forge", "mongodb=5.0.1"], check=True
         )
     programs = [prefix / "bin/mongod", prefix / "bin/mongo"]
     needed = subprocess.check_output(["ldd", *programs], text=True)
@@ -73,7 +75,7 @@ def mongodb() -> dict[str, Made]:
         entry("data/db/"), *(entry(name, source.read_bytes(), mode=0o755) for name, source in files.items())
     )
     common = debian(PACKAGES, ["/usr/lib/python3/dist-packages"])
-    return {"mongo:4.2": image([*common, layer], {"Env": [f"{PATH}:/opt/bin"]})}
+    return {"mongo:5.0": image([*common, layer], {"Env": [f"{PATH}:/opt/bin"]})}
 
 
 def keepalived() -> dict[str, Made]:

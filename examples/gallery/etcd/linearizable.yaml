@@ -1,5 +1,5 @@
 # A linearizable read, etcd's default, needs a majority. A member that is cut off gives no answer, and so no
-# stale one. Only --consistency differs from serializable.yaml.
+# stale one. Only `consistency` differs from serializable.yaml.
 #   fails:   shoal play serializable.yaml
 #   passes:  shoal play linearizable.yaml
 title: Linearizable reads of etcd, with a member cut off
@@ -7,13 +7,7 @@ compose: ./compose.yaml
 place: {etcd2: node-2, etcd3: node-3}
 watch:
   leads: {containers: [etcd1, etcd2, etcd3], command: [etcdctl, endpoint, status], pattern: true|false}
-traffic:
-  - from: [etcd1, etcd2, etcd3]  # each client asks the member in its own container
-    model: register
-    every: 400ms
-    reads: 0.7
-    write: [etcdctl, put, x, "{value}", --command-timeout=1s]
-    read: [etcdctl, get, x, --consistency=l, --print-value-only, --command-timeout=1s]
+traffic: [{system: etcd, model: register, consistency: linearizable, from: [etcd1, etcd2, etcd3], readers: 1}]
 timeline:
   - {at: 2s, do: partition, on: [node-3], for: 90s}
   - {at: 2s, do: wait, until: leads=true, containers: [etcd1, etcd2]}

@@ -1,5 +1,5 @@
 x-mongo: &mongo
-  image: mongo:4.2
+  image: mongo:5.0
   command: [mongod, --replSet, rs, --bind_ip_all, --wiredTigerCacheSizeGB, "0.25", --oplogSize, "50", --quiet]
   environment: {W: "${W:-1}"}
 services:

@@ -8,17 +8,11 @@ place: {m2: node-2, m3: node-3}
 setup:
   - {containers: [m1], command: [mongo, --eval, "assert(rs.initiate({_id: 'rs', members: [1, 2, 3].map(n => ({_id: n, host: 'm' + n}))}).ok)"]}
   - {containers: [m1, m2, m3], within: 60s, command: [mongo, --eval, "assert(db.isMaster().primary)"]}
+  - containers: [m1]
+    command: [sh, -c, "mongo --host rs/m1 --eval \"assert(db.adminCommand({setDefaultRWConcern: 1, defaultWriteConcern: {w: Number('$W') || '$W'}}).ok)\""]
 watch:
   role: {containers: [m1, m2, m3], every: 2s, command: [mongo, --quiet, --eval, "db.isMaster().ismaster ? 'primary' : 'other'"]}
-traffic:
-  - from: [m1, m2, m3]
-    model: set
-    clients: 1
-    every: 50ms
-    client: {command: [sh, -c, "exec mongo --quiet --shell --eval \"w = '$W'\""], echo: "print('{mark}')"}
-    add: {command: "db.values.insert({_id: {value}}, {writeConcern: {w: Number(w) || w, wtimeout: 1000}})",
-          ok: '"nInserted" : 1 }', failed: '"ok" : 0,\s+"errmsg" : "not master"'}
-    read: "rs.secondaryOk(); print(db.values.distinct('_id').join())"
+traffic: [{system: mongodb, model: set, consistency: default, from: [m1, m2, m3], clients: 1}]
 timeline:
   - {at: 3s, do: partition, containers: [role=primary], to: [m1, m2, m3], for: 120s}
   - {at: 20s, do: wait, until: role=primary, count: 1}

@@ -1,5 +1,7 @@
 x-nats: &nats
-  build: .
+  image: nats:2.10-alpine
+  command: [nats-server, --config, /nats.conf]
+  volumes: ["./nats.conf:/nats.conf:ro"]
   restart: always
 services:
   n1: {<<: *nats, environment: {NAME: n1, SYNC_INTERVAL: "'${SYNC_INTERVAL:-2m}'"}}

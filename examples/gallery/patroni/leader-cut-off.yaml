@@ -9,16 +9,9 @@ watch:
   role:
     containers: [pg1, pg2]
     command: [psql, -Atc, select case when pg_is_in_recovery() then 'replica' else 'primary' end]
-  enough: {containers: [pg1, pg2], command: [psql, -Atc, select count(*) >= 10 from t]}
-traffic:
-  - from: [pg1, pg2]
-    model: set
-    clients: 1
-    add: {command: [psql, -c, "insert into t values ({value})"], failed: read-only transaction}
-    read: [psql, -Atc, select v from t]
-    settle: 60s
+  enough: {containers: [pg1, pg2], command: [psql, -Atc, select count(*) >= 10 from shoal_set_1]}
+traffic: [{system: postgres, model: set, from: [pg1, pg2], password: example, clients: 1, settle: 60s}]
 timeline:
-  - {at: 0s, do: exec, container: role=primary, command: [psql, -c, create table t (v int)]}
   - {at: 0s, do: wait, until: enough=t, count: 2}
   - {at: 1s, do: partition, on: [role=primary], for: 90s}
   - {at: 1s, do: wait, until: role=primary, containers: [pg2]}

@@ -5,15 +5,5 @@
 #   passes:  ISOLATION=serializable shoal play isolation.yaml
 title: The isolation of PostgreSQL's transactions
 compose: ./compose.yaml
-setup:
-  - {containers: [db], command: [psql, -c, "create table lists (k int primary key, v int[])"]}
-traffic:
-  - from: db
-    model: list-append
-    isolation: serializable
-    client: [psql]
-    begin: begin
-    append: "insert into lists values ({key}, array[{value}]) on conflict (k) do update set v = lists.v || {value}"
-    read: "select v from lists where k = {key}"
-    commit: {command: commit, failed: could not serialize}
+traffic: [{system: postgres, model: list-append, from: db, consistency: default, isolation: serializable, every: 5ms}]
 lasts: 10s

@@ -7,15 +7,10 @@ compose: ./compose.yaml
 place: {db: node-2}
 data: {db: /var/lib/postgresql/data}
 watch:
-  enough: {containers: [db], command: [psql, -Atc, select count(*) >= 20 from t]}
-traffic:
-  - from: db
-    model: set
-    add: [psql, -c, "insert into t values ({value})"]
-    read: [psql, -Atc, select v from t]
+  enough: {containers: [db], command: [psql, -Atc, select count(*) >= 20 from shoal_set_1]}
+traffic: [{system: postgres, model: set, from: db}]
 timeline:
   - {at: 0s, do: exec, container: db, command: [sync]}  # the image does not sync its pg_hba.conf
-  - {at: 0s, do: exec, container: db, command: [psql, -c, set synchronous_commit = on; create table t (v int)]}
   - {at: 0s, do: wait, until: enough=t}
   # On a fast disk, the power could fail just after a sync, and lose nothing by luck.
   - {at: 0s, do: disk, container: db, delay: 1s, for: 90s}

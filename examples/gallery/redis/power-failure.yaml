@@ -9,12 +9,8 @@ data: {redis: /data}
 watch:
   writes:
     containers: [redis]
-    command: [redis-cli, eval, "return redis.call('scard', 's') < 50 and 'few' or 'enough'", "0"]
-traffic:
-  - from: redis
-    model: set
-    add: [redis-cli, sadd, s, "{value}"]
-    read: [redis-cli, smembers, s]
+    command: [redis-cli, eval, "return redis.call('scard', 'shoal_set_1:0') < 50 and 'few' or 'enough'", "0"]
+traffic: [{system: redis, model: set, from: redis, every: 100ms}]
 timeline:
   - {at: 0s, do: wait, until: writes=enough}
   - {at: 0s, do: kill, node: node-2, for: 1s}

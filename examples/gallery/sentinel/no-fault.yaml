@@ -7,12 +7,8 @@ compose: ./compose.yaml
 place: {redis2: node-2, redis3: node-3, sentinel: [node-1, node-2, node-3]}
 watch:
   role: {containers: [redis1, redis2, redis3], command: [redis-cli, role], pattern: master|slave}
-traffic:
-  - from: [redis1, redis2, redis3]  # each client writes to its own server, and replicas refuse
-    model: set
-    clients: 1
-    add: {command: [redis-cli, sadd, s, "{value}"], failed: READONLY}
-    read: [redis-cli, smembers, s]
+# Each client writes to its own server, and replicas refuse.
+traffic: [{system: redis, model: set, from: [redis1, redis2, redis3], clients: 1}]
 timeline:
   - {at: 0s, do: wait, until: role=master, count: 1}
 lasts: 5s

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import subprocess
 import sys
@@ -24,7 +25,7 @@ class Build:
     files: tuple[str, ...] = ()
     """Patterns for the files that are put into one folder. Without any, all files stay in their places."""
     setting: str = ""
-    """NAME=VALUE for the Compose file, if the fix must be turned on."""
+    """NAME=VALUE for the Compose file, which turns on a fix or a wrong configuration."""
 
     def __str__(self) -> str:
         return f"{self.version} {self.setting}".strip()
@@ -52,10 +53,17 @@ class Build:
             for pattern in self.files:
                 if not (found := list(root.glob(pattern))):
                     raise NoPackages(f"{self.packages[0]} {self.version} has no file {pattern}")
-                for path in found:
+                for path in (*found, *self._libraries_of(found, root)):
                     Path(shutil.copy(path, folder)).chmod(0o755)
         (folder / "ready").touch()
         return folder
+
+    def _libraries_of(self, programs: list[Path], root: Path) -> list[str]:
+        """Return the libraries that conda-forge has brought along for these programs."""
+        if self.source != "conda-forge":
+            return []
+        listed = subprocess.run(["ldd", *programs], capture_output=True, text=True, check=False).stdout
+        return re.findall(rf"=> ({re.escape(str(root))}\S+)", listed)
 
     def _unpack(self, root: Path, scratch: Path) -> None:
         name = self.packages[0]

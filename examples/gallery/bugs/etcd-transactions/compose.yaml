@@ -7,5 +7,4 @@ services:
   app:
     image: host
     init: true
-    volumes: ["./client.py:/app/client.py:ro"]
     command: [sleep, infinity]

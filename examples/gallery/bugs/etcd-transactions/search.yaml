@@ -5,12 +5,5 @@
 title: Transactions on one member of etcd
 compose: ./compose.yaml
 nodes: 1
-setup: [{containers: [app], command: [python3, -S, /app/client.py, read]}]
-traffic:
-  - from: app
-    model: register
-    client: [python3, -S, /app/client.py]
-    write: {command: "write {value}", ok: ^OK$}
-    read: read
-    every: 200ms
+traffic: [{system: etcd, model: cas-register, consistency: serializable, from: app, to: db, timeout: 1s}]
 chaos: [{containers: [db], without: [kill, restart]}]

@@ -6,14 +6,5 @@ title: One member of etcd
 compose: ./compose.yaml
 nodes: 1
 data: {db: /data}
-setup: [{containers: [db], command: [python3, -S, /app/client.py, read]}]
-traffic:
-  - from: db
-    model: set
-    client: [python3, -S, /app/client.py]
-    add: {command: "add {value}", ok: ^OK$}
-    read: read
-    every: 200ms
-    settle: 5s
-    recovery: 15s
+traffic: [{system: etcd, model: set, from: db, settle: 5s, recovery: 15s}]
 chaos: [{containers: [db]}]

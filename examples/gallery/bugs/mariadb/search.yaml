@@ -6,17 +6,5 @@ title: MariaDB at REPEATABLE READ
 compose: ./compose.yaml
 nodes: 1
 data: {db: /data}
-setup:
-  - containers: [db]
-    command: [mariadb, -e, "create database test; create table test.lists (k int primary key, v text)"]
-traffic:
-  - from: db
-    model: list-append
-    isolation: snapshot-isolation
-    client: [mariadb, test]
-    begin: begin
-    append: "insert into lists values ({key}, '{value}') on duplicate key update v = concat(v, ',{value}')"
-    read: "select v from lists where k = {key}"
-    commit: commit
-    every: 50ms
+traffic: [{system: mariadb, model: list-append, from: db, consistency: repeatable-read, isolation: snapshot-isolation}]
 chaos: [{containers: [db]}]

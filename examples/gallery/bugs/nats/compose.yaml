@@ -4,6 +4,6 @@ services:
     restart: always
     volumes:
       - ${BUILD:?the folder of the build}:/srv:ro
-      - ./client.py:/app/client.py:ro
+      - ./admin.py:/app/admin.py:ro
       - ./nats.conf:/app/nats.conf:ro
     command: [/srv/nats-server, --config, /app/nats.conf]

@@ -6,18 +6,8 @@ title: One server of JetStream, with encryption at rest
 compose: ./compose.yaml
 nodes: 1
 data: {db: /data}
-setup: [{containers: [db], command: [python3, -S, /app/client.py, create]}]
-traffic:
-  - from: db
-    model: set
-    client: [python3, -S, /app/client.py]
-    add: {command: "add {value}", ok: ^OK$}
-    read: read
-    clients: 1
-    every: 200ms
-    settle: 5s
-    recovery: 15s
+traffic: [{system: nats, model: set, from: db, clients: 1, settle: 5s, recovery: 15s}]
 chaos:
   - containers: [db]
     without: [power-failure]
-    command: [python3, -S, /app/client.py, configure]    # as an administrator does now and then
+    command: [python3, -S, /app/admin.py, update]    # as an administrator does now and then

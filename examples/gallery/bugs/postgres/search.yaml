@@ -5,14 +5,5 @@
 title: PostgreSQL at SERIALIZABLE
 compose: ./compose.yaml
 nodes: 1
-setup: [{containers: [db], command: [psql, -c, "create table lists (k int primary key, v int[])"]}]
-traffic:
-  - from: db
-    model: list-append
-    client: [psql]
-    begin: begin isolation level serializable
-    append: "insert into lists values ({key}, array[{value}]) on conflict (k) do update set v = lists.v || {value}"
-    read: "select v from lists where k = {key}"
-    commit: {command: commit, failed: could not serialize}
-    every: 50ms
+traffic: [{system: postgres, model: list-append, from: db}]
 chaos: [{containers: [db]}]

@@ -2,6 +2,6 @@ services:
   db:
     image: host
     restart: always
-    volumes: ["${BUILD:?the folder of the build}:/srv:ro", "./client.py:/app/client.py:ro"]
+    volumes: ["${BUILD:?the folder of the build}:/srv:ro"]
     environment: {LD_LIBRARY_PATH: /srv}
     command: [/srv/redis-server, --dir, /data]

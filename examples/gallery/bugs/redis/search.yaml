@@ -6,15 +6,5 @@ title: Redis with a SAVE after each write
 compose: ./compose.yaml
 nodes: 1
 data: {db: /data}
-setup: [{containers: [db], command: [python3, -S, /app/client.py, read]}]
-traffic:
-  - from: db
-    model: set
-    client: [python3, -S, /app/client.py]
-    add: {command: "add {value}", ok: ^OK$}
-    read: read
-    clients: 1
-    every: 200ms
-    settle: 5s
-    recovery: 15s
+traffic: [{system: redis, model: set, consistency: save, from: db, clients: 1, settle: 5s, recovery: 15s}]
 chaos: [{containers: [db]}]

@@ -3,7 +3,6 @@ x-member: &member
   restart: always
   volumes:
     - ${BUILD:?the folder of the build}:/srv:ro
-    - ../zookeeper/client.py:/app/client.py:ro
     - ./zoo.cfg:/app/zoo.cfg:ro
     - /etc/java-${JDK:-17}-openjdk:/etc/java-${JDK:-17}-openjdk:ro
   command:
@@ -11,7 +10,7 @@ x-member: &member
     - -c
     - test -s /data/myid || { echo $${HOSTNAME#n} >/data/myid; sync /data/myid; };
       exec /usr/lib/jvm/java-${JDK:-17}-openjdk-*/bin/java -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1
-      -cp '/srv/*' org.apache.zookeeper.server.quorum.QuorumPeerMain /app/zoo.cfg
+      -Dzookeeper.forceSync=${FORCE_SYNC:-yes} -cp '/srv/*' org.apache.zookeeper.server.quorum.QuorumPeerMain /app/zoo.cfg
 services:
   n1: {<<: *member, hostname: n1}
   n2: {<<: *member, hostname: n2}

@@ -6,14 +6,5 @@ title: Reads of ZooKeeper after sync()
 compose: ./compose.yaml
 nodes: 1
 data: {n1: /data, n2: /data, n3: /data}
-setup: [{containers: [n1, n2, n3], command: [python3, -S, /app/client.py, get]}]
-traffic:
-  - from: [n1, n2, n3]
-    model: register
-    client: [python3, -S, /app/client.py]
-    write: {command: "set {value}", ok: ^OK$}
-    read: get
-    clients: 1
-    every: 300ms
-    timeout: 20s    # a client that is replaced loses its session
+traffic: [{system: zookeeper, model: register, consistency: sync, from: [n1, n2, n3], keys: 1}]
 chaos: [{containers: [n1, n2, n3], without: [power-failure, crash-point]}]

@@ -6,15 +6,5 @@ title: Three members of ZooKeeper
 compose: ./compose.yaml
 nodes: 1
 data: {n1: /data, n2: /data, n3: /data}
-setup: [{containers: [n1, n2, n3], command: [python3, -S, /app/client.py, read]}]
-traffic:
-  - from: [n1, n2, n3]
-    model: set
-    client: [python3, -S, /app/client.py]
-    add: {command: "add {value}", ok: ^OK$}
-    read: read
-    clients: 1
-    every: 300ms
-    settle: 8s
-    recovery: 15s
+traffic: [{system: zookeeper, model: set, from: [n1, n2, n3], settle: 8s, recovery: 15s}]
 chaos: [{containers: [n1, n2, n3]}]

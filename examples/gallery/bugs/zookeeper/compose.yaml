@@ -4,7 +4,6 @@ services:
     restart: always
     volumes:
       - ${BUILD:?the folder of the build}:/srv:ro
-      - ./client.py:/app/client.py:ro
       - /etc/java-${JDK:-17}-openjdk:/etc/java-${JDK:-17}-openjdk:ro
     command:
       - sh

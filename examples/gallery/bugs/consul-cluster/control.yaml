@@ -1,0 +1,12 @@
+# This cluster should keep its confirmed writes. With DATA_DIR=/dev/shm, it is known to lose some.
+# The search is a control for the ready client, which must tell the two apart.
+# This gets the build for the variable BUILD, and searches it in both forms:
+#     make explore BUGS=consul-right,consul-wrong
+title: Three servers of Consul
+compose: ./compose.yaml
+nodes: 1
+data: {n1: /data, n2: /data, n3: /data}
+traffic:
+  - {system: consul, model: set, from: [n1, n2, n3]}
+  - {system: consul, model: cas-register, from: [n1, n2, n3]}
+chaos: [{containers: [n1, n2, n3]}]

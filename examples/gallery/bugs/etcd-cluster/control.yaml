@@ -1,0 +1,12 @@
+# This cluster should keep its confirmed writes. With NO_FSYNC=true, it is known to lose some.
+# The search is a control for the ready client, which must tell the two apart.
+# This gets the build for the variable BUILD, and searches it in both forms:
+#     make explore BUGS=etcd-right,etcd-wrong
+title: Three members of etcd
+compose: ./compose.yaml
+nodes: 1
+data: {n1: /data, n2: /data, n3: /data}
+traffic:
+  - {system: etcd, model: set, from: [n1, n2, n3]}
+  - {system: etcd, model: cas-register, from: [n1, n2, n3]}
+chaos: [{containers: [n1, n2, n3]}]

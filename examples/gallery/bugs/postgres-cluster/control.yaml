@@ -1,0 +1,12 @@
+# This cluster should keep its confirmed writes. With SYNCHRONOUS_COMMIT=off, it is known to lose some.
+# The search is a control for the ready client, which must tell the two apart.
+# This gets the build for the variable BUILD, and searches it in both forms:
+#     make explore BUGS=postgres-right,postgres-wrong
+title: A primary of PostgreSQL and two standbys, without failover
+compose: ./compose.yaml
+nodes: 1
+data: {n1: /data, n2: /data, n3: /data}
+traffic:
+  - {system: postgres, model: set, from: [n1, n2, n3]}
+  - {system: postgres, model: cas-register, from: [n1, n2, n3]}
+chaos: [{containers: [n1, n2, n3]}]
