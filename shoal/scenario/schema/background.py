@@ -18,7 +18,7 @@ from shoal.scenario.schema.values import Seconds, Struct, seconds
 CLIENTS_MAX = 48
 """The most clients that all workloads of a run can have together."""
 SETTLE_S = 30.0
-READY_EVERY_S, READY_TRANSACTION_EVERY_S = 0.2, 0.05
+READY_TRANSACTION_EVERY_S = 0.02
 READY_REGISTERS = 3
 """With several registers, the final reads can tell a replica that has skipped a write from a slow one."""
 SYSTEM_KEYS = ("consistency", "port", *LOGIN_KEYS)
@@ -108,8 +108,8 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     server, and by default each client uses the server in its own container."""
     every: Seconds | None = None
     """The minimum time between two requests. The default is 1s. In a workload, the interval applies to each
-    client, and defaults to 100ms. With a long-running `client` program, it defaults to 5ms. With `system`,
-    it defaults to 200ms, or 50ms for list-append."""
+    client, and defaults to 100ms. With a long-running `client` program, it defaults to 5ms. For the
+    transactions of a ready client, it defaults to 20ms."""
     kind: Literal["ping", "resolve", "fetch"] = "ping"
     """The kind of request to send: a ping, a DNS query (`resolve`), or an HTTP request (`fetch`)."""
     method: Method | None = None
@@ -203,8 +203,8 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
         """The seconds between two requests: `every`, or its default."""
         if self.every is not None:
             return self.every
-        if self.system:
-            return READY_TRANSACTION_EVERY_S if self.has_command("begin") else READY_EVERY_S
+        if self.system and self.has_command("begin"):
+            return READY_TRANSACTION_EVERY_S
         if self.client:
             return 0.005
         return 0.1 if self.model else 1.0

@@ -216,6 +216,8 @@ class WorkloadRunner:
         name = f"{container}/{place}" if spec.clients_per_container > 1 or spec.readers else container
         client = self._get_or_create_client(name, container)
         at, unknown_in_a_row = self.pace.first_time(number, self._testbed.now()), 0
+        if spec.system and place <= spec.clients_per_container:
+            at = self._testbed.now()  # such short operations overlap only if they begin together
         while await self._wait_until_next_operation(at):
             at = self.pace.next_time(at, self._testbed.now())
             if (
