@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 import os
 from functools import partial
+from typing import Any
 
 from ...errors import InvalidParameter, Unavailable
 from ...interfaces import AbortableConnection
@@ -50,8 +51,9 @@ async def _relay(
 ) -> None:
     """Copy bytes until either side closes, or the container exits."""
     copying = [start_task(_copy(caller, server), "tunnel"), start_task(_copy(server, caller), "tunnel")]
+    ends: list[asyncio.Future[Any]] = [*copying, exited]
     try:
-        await asyncio.wait([*copying, exited], return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
     finally:
         for task in copying:
             task.cancel()

@@ -28,7 +28,7 @@ class _TunnelLoop(asyncio.SelectorEventLoop):
         super().__init__()
         self._tunnel = tunnel
 
-    async def create_connection(self, protocol_factory: Any, *_address: Any, **_options: Any) -> Any:  # type: ignore[override]
+    async def create_connection(self, protocol_factory: Any, *_address: Any, **_options: Any) -> Any:
         return await super().create_connection(protocol_factory, sock=self._tunnel)
 
 

@@ -29,7 +29,7 @@ class _TunnelConnection(redis.Connection):
     """A connection over a socket that is already open. It cannot reconnect."""
 
     def __init__(self, tunnel: socket.socket) -> None:
-        super().__init__(protocol=2, socket_timeout=None, driver_info=None)
+        super().__init__(protocol=2, socket_timeout=None, driver_info=None)  # type: ignore[no-untyped-call]
         self._tunnel = tunnel
 
     def _connect(self) -> socket.socket:

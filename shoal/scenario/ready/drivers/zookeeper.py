@@ -22,7 +22,7 @@ SESSION_S = 60.0
 _SILENT = logging.Logger(__name__, logging.CRITICAL + 1)
 
 
-class _TunnelHandler(SequentialThreadingHandler):
+class _TunnelHandler(SequentialThreadingHandler):  # type: ignore[misc]
     """Gives kazoo one open socket, and keeps it from leaving a server that is silent."""
 
     def __init__(self, tunnel: socket.socket) -> None:
