@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from shoal.node.chaos.durations import span
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.schema.background import CLIENTS_MAX, ScenarioTraffic
+from shoal.scenario.schema.systems import SYSTEMS
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 
@@ -54,6 +55,8 @@ def _random_workload_options(spec: ScenarioTraffic, spare_clients: int, rng: ran
     options: dict[str, Any] = {"clients": min(most, spec.clients_per_container * rng.choice(CLIENT_FACTORS))}
     if MODELS[spec.model].judges_isolation:
         options |= {"keys": rng.choice(KEYS), "appends": rng.choice(APPENDS)}
+    elif spec.system and SYSTEMS[spec.system].has_one_writer and len(spec.source_containers) > 2:
+        del options["clients"]  # only the clients of the primary work, so one each would never overlap
     elif len(spec.source_containers) > 2:  # each client costs a program start after each kill
         options["clients"] = min(most, rng.choice(CLIENTS_IN_CLUSTER))
     if spec.has_command("begin"):
