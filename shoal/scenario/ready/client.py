@@ -55,6 +55,8 @@ class ReadyClient:
         self, transaction: Request, timeout_s: float, pause: Callable[[], Awaitable[None]] | None
     ) -> CallResult:
         if (begun := await self._send(Request("begin"), timeout_s)).outcome is not Outcome.OK:
+            if begun.outcome is Outcome.UNKNOWN:
+                self._connection.disconnect()
             return begun._replace(outcome=Outcome.FAILED)
         done = []
         for verb, key, value in transaction.argument:
