@@ -49,8 +49,8 @@ def images() -> dict[str, Made]:
         ETCD: image(
             [*common, etcd], {"Cmd": ["/usr/local/bin/etcd"], "WorkingDir": "/var/lib/etcd", "Env": [PATH]}
         ),
-        "nats:2.10-alpine": image(
-            [*common, archive(entry("usr/bin/nats-server", nats, mode=0o755))], {"Env": [PATH]}
+        "nats:2.10": image(
+            [*common, archive(entry("nats-server", nats, mode=0o755))], {"Entrypoint": ["/nats-server"]}
         ),
         "python:3.11-slim": image([*common, python], {"Env": [PATH]}),
         PATRONI: image([*common, folders], {"User": "postgres", "Env": [PATH]}),

@@ -1,6 +1,6 @@
 x-nats: &nats
-  image: nats:2.10-alpine
-  command: [nats-server, --config, /nats.conf]
+  image: nats:2.10
+  command: [--config, /nats.conf]
   volumes: ["./nats.conf:/nats.conf:ro"]
   restart: always
 services:

@@ -6,11 +6,8 @@ title: NATS JetStream, when all hosts lose power
 compose: ./compose.yaml
 place: {n2: node-2, n3: node-3}
 data: {n1: /data, n2: /data, n3: /data}
+installed: true  # the stream itself is to survive
 traffic: [{system: nats, model: set, from: [n1, n2, n3], every: 50ms, recovery: 60s}]
 timeline:
-  # The stream itself is to survive.
-  - {at: 0s, do: exec, container: n1, command: [sync]}
-  - {at: 0s, do: exec, container: n2, command: [sync]}
-  - {at: 0s, do: exec, container: n3, command: [sync]}
   - {at: 0s, do: wait, until: write}
   - {at: 3s, do: kill, nodes: all, for: 1s}

@@ -6,6 +6,7 @@ title: Three servers of Consul
 compose: ./compose.yaml
 nodes: 1
 data: {n1: /data, n2: /data, n3: /data}
+installed: true  # search.yaml finds the weakness of the first start
 traffic:
   - {system: consul, model: set, from: [n1, n2, n3]}
   - {system: consul, model: cas-register, from: [n1, n2, n3]}
