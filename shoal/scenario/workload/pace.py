@@ -17,6 +17,7 @@ from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of
+from shoal.scenario.schema.systems import SYSTEMS
 
 RATES = (8.0, 12.0, 8.0, 30.0)
 """How many operations all workloads make in a virtual second. The seeds take these rates in turn."""
@@ -42,6 +43,8 @@ def interval_of_bursts(spec: ScenarioTraffic, scenario: Scenario, seed: int) -> 
         rate = max(*RATES, OPERATIONS_MIN / max(1.0, planned_duration_of(scenario)))
     if MODELS[spec.model].judges_isolation:
         rate *= TRANSACTION_FACTOR
+    if spec.system and SYSTEMS[spec.system].has_one_writer and not spec.to:
+        rate *= len(spec.source_containers)  # the clients of followers send almost nothing
     workload_count = sum(bool(traffic.model) for traffic in scenario.traffic)
     interval_s = round(workload_count * spec.client_count / rate, 3)
     if spec.recovery is not None:  # each client must try several times within that limit
