@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Awaitable, Callable
 from typing import cast
 
@@ -11,8 +12,11 @@ from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.models.base import TRANSACTION, Request
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.ready.connection import CallResult, ServerConnection
-from shoal.scenario.ready.session import NoEffect, Session, Value
+from shoal.scenario.ready.session import NoEffect, NotPrimary, Session, Value
 from shoal.scenario.worlds.testbed import Testbed
+
+FOLLOWER_S = 0.5
+"""How long a client takes its server for a follower, before it asks again. That saves most idle requests."""
 
 
 class ReadyClient:
@@ -23,6 +27,7 @@ class ReadyClient:
     def __init__(self, store: WorkloadStore, container: str, testbed: Testbed, docker: DockerClient) -> None:
         self._store, self._read_function = store.name, MODELS[store.spec.model].read
         self._connection = ServerConnection(store.spec, container, store.logins[container], testbed, docker)
+        self._now, self._is_follower_until = testbed.now, -math.inf
 
     async def perform(
         self,
@@ -49,7 +54,12 @@ class ReadyClient:
             session.write(self._store, key, request)
             return None
 
-        return await self._connection.call(work, timeout_s)
+        if self._now() < self._is_follower_until and not may_lag:
+            return CallResult(Outcome.FAILED, said=str(NotPrimary()))
+        result = await self._connection.call(work, timeout_s)
+        if isinstance(result.error, NotPrimary):
+            self._is_follower_until = self._now() + FOLLOWER_S
+        return result
 
     async def _transact(
         self, transaction: Request, timeout_s: float, pause: Callable[[], Awaitable[None]] | None

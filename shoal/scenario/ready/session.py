@@ -20,12 +20,18 @@ from shoal.scenario.schema.systems import SYSTEMS
 
 Value: TypeAlias = int | tuple[int, ...] | None
 """The result of a read; None for a write, and for an empty register or queue."""
-FOLLOWER = "this server is not the primary"
 OTHER_VALUE = "the register has another value"
 
 
 class NoEffect(Exception):
     """The operation has certainly changed nothing. The session stays usable."""
+
+
+class NotPrimary(NoEffect):
+    """The server is a follower, which takes no writes, and whose reads lag by design."""
+
+    def __init__(self) -> None:
+        super().__init__("this server is not the primary")
 
 
 class Unconfirmed(Exception):

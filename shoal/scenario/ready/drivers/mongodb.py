@@ -13,7 +13,7 @@ from pymongo.read_concern import ReadConcern
 
 from shoal.scenario.models.base import Request
 from shoal.scenario.ready.drivers.unix_relay import unix_relay
-from shoal.scenario.ready.session import FOLLOWER, OTHER_VALUE, AccessDenied, NoEffect, Session, Value
+from shoal.scenario.ready.session import OTHER_VALUE, AccessDenied, NoEffect, NotPrimary, Session, Value
 
 OWN_DATABASE = "shoal"
 UNAUTHORIZED, AUTHENTICATION_FAILED = 13, 18
@@ -98,11 +98,11 @@ class MongodbSession(Session):
             collection.update_one({"_id": key}, {operator: {"v": request.argument}}, upsert=True)
 
     def _require_primary(self) -> None:
-        """Raise NoEffect on a secondary. If a primary steps down, the next error ends the session."""
+        """Raise NotPrimary on a secondary. If a primary steps down, the next error ends the session."""
         if not self._is_primary:
             self._ask_role()
         if not self._is_primary:
-            raise NoEffect(FOLLOWER)
+            raise NotPrimary
 
     def _ask_role(self) -> None:
         hello = self._client.admin.command("isMaster")

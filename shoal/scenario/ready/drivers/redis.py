@@ -10,10 +10,10 @@ from redis import exceptions
 
 from shoal.scenario.models.base import Request
 from shoal.scenario.ready.session import (
-    FOLLOWER,
     OTHER_VALUE,
     AccessDenied,
     NoEffect,
+    NotPrimary,
     Session,
     Unconfirmed,
     Value,
@@ -67,7 +67,7 @@ class RedisSession(Session):
             else:
                 reply, role = self._call(name, command, ("ROLE",))
                 if role[0] != b"master":
-                    raise NoEffect(FOLLOWER)
+                    raise NotPrimary
         if isinstance(reply, list):
             return tuple(map(int, reply))
         return None if reply is None else int(reply)
@@ -98,6 +98,8 @@ class RedisSession(Session):
         if isinstance(moved := replies[0], exceptions.MovedError):
             self._owners[name] = moved.host or server[0], moved.port
             replies = self._exchange(self._owners[name], commands)
+        if isinstance(replies[0], exceptions.ReadOnlyError) and self.consistency != "local":
+            raise NotPrimary
         for number, reply in enumerate(replies):
             if isinstance(reply, exceptions.ResponseError):
                 is_rejected = number == 0 and reply.status_code in REJECTIONS

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any, ClassVar, NamedTuple
 
 from shoal.scenario.models.base import Request
-from shoal.scenario.ready.session import FOLLOWER, OTHER_VALUE, NoEffect, Session, Value
+from shoal.scenario.ready.session import OTHER_VALUE, NoEffect, NotPrimary, Session, Value
 
 
 class Rows(NamedTuple):
@@ -38,9 +38,9 @@ class SqlSession(Session):
         return "" if self.consistency == "default" else self.consistency.replace("-", " ")
 
     def require_primary(self) -> None:
-        """Raise NoEffect on a replica, whose reads lag by design."""
+        """Raise NotPrimary on a replica, whose reads lag by design."""
         if not (self._is_in_transaction or self.is_primary()):
-            raise NoEffect(FOLLOWER)
+            raise NotPrimary
 
     def create_store(self, store: str) -> None:
         self.require_primary()
