@@ -68,9 +68,11 @@ MARIADB = Build(
 )
 REDIS_PY = Build("6.4.0", "PyPI", ("redis", "async-timeout==5.0.1"))
 
-STALE = r"^finding .*read \d+ at"
+STALE = r"^finding .*read \d+ (for key \d+ )?at"
 AWAY = r"^fault \S+ (cut|\S+ freezes) .*: touched \d"
 LOST = r"^finding .*confirmed writes? (was|were) lost"
+ANY_LOSS = rf"{LOST}|^finding (.*had been confirmed|replicas differ|.*tocommit\(\d+\) is out of range)"
+"""Matches a loss that a client has seen, or with which a member of etcd finds its own log too short."""
 STAYS_DOWN = r"^finding (exit|recovery|traffic)"
 
 BUGS = {
@@ -247,5 +249,5 @@ CLUSTERS = {
 for system, wrong in CLUSTERS.items():
     scenario = f"{system}-cluster/control.yaml"
     CONTROLS[f"{system}-right"] = Bug("", scenario, None, replace(wrong, setting=""), ())
-    BUGS[f"{system}-wrong"] = Bug("", scenario, wrong, None, (f"{LOST}|{STALE}|^finding replicas differ",))
+    BUGS[f"{system}-wrong"] = Bug("", scenario, wrong, None, (ANY_LOSS,))
 BUGS |= CONTROLS

@@ -14,7 +14,7 @@ server, inbox = connection.makefile("rb"), f"_INBOX.{os.urandom(8).hex()}"
 connection.sendall(f'CONNECT {{"verbose": false}}\r\nSUB {inbox} 1\r\n'.encode())
 
 for verb in sys.argv[1:]:
-    settings = {"name": STREAM, "subjects": [f"{STREAM}.*"], "description": time.ctime()}
+    settings = {"name": STREAM, "subjects": [f"{STREAM}.*"], "description": str(time.time())}
     body = "" if verb == "info" else json.dumps(settings)
     subject = f"$JS.API.STREAM.{verb.upper()}.{STREAM}"
     connection.sendall(f"PUB {subject} {inbox} {len(body)}\r\n{body}\r\n".encode())

@@ -6,6 +6,7 @@ title: Three members of ZooKeeper
 compose: ./compose.yaml
 nodes: 1
 data: {n1: /data, n2: /data, n3: /data}
+installed: true  # search.yaml finds the weakness of the first start
 traffic:
   - {system: zookeeper, model: set, from: [n1, n2, n3]}
   - {system: zookeeper, model: cas-register, from: [n1, n2, n3]}
