@@ -16,4 +16,5 @@ traffic: [{system: mongodb, model: set, consistency: default, from: [m1, m2, m3]
 timeline:
   - {at: 3s, do: partition, containers: [role=primary], to: [m1, m2, m3], for: 120s}
   - {at: 20s, do: wait, until: role=primary, count: 1}
+  - {at: 20s, do: wait, until: write}
   - {at: 23s, do: heal}
