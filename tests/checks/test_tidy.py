@@ -13,7 +13,10 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 
 FILE_LINES_MAX = 400
-LONG_FILES = {"node/agent.py": "all parts of a node meet here, and nowhere else"}
+LONG_FILES = {
+    "node/agent.py": "all parts of a node meet here, and nowhere else",
+    "shoal/cluster/testbed/testbed.py": "it has each method of Testbed, and passes the work on",
+}
 """The files that may be longer, and why. Add one rather than split a file that has one job."""
 
 GENERATED = ("node", "rpc")

@@ -30,6 +30,8 @@ FIXED = {
     "it is part of an experiment": (
         "shoal/trial/procedures/outages.py HANG_S",
         "shoal/scenario/play/sequence.py COMMAND_S",
+        "shoal/scenario/ready/connection.py GRACE_S",
+        "shoal/scenario/ready/drivers/zookeeper.py SESSION_S",
     ),
     "the work goes on after it": (
         "kvstore/group_commit.py WAIT_S_MAX",

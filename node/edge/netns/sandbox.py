@@ -7,13 +7,14 @@ to the namespace. The container's frames reach the switchboard through veth pair
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import itertools
 import random
 import socket
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
+
+from shoal.machine import timeouts
 
 from ...datapath.counters import Counters
 from ...errors import Failed
@@ -180,7 +181,7 @@ class NetworkNamespaceSandbox(Sandbox):
             if interface.name != LOOPBACK
         ]
         try:
-            async with asyncio.timeout(TUNNEL_S):
+            async with timeouts.timeout(TUNNEL_S):
                 *others, last = await self._name_sockets.look_up(host) if host else ["127.0.0.1", *own]
                 for address in others:
                     with contextlib.suppress(ConnectionRefusedError):
