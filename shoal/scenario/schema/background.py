@@ -109,7 +109,8 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     every: Seconds | None = None
     """The minimum time between two requests. The default is 1s. In a workload, the interval applies to each
     client, and defaults to 100ms. With a long-running `client` program, it defaults to 5ms. For the
-    transactions of a ready client, it defaults to 20ms."""
+    transactions of a ready client, it defaults to 20ms.
+    On virtual time, a workload without this key is slower, and makes its operations in bursts."""
     kind: Literal["ping", "resolve", "fetch"] = "ping"
     """The kind of request to send: a ping, a DNS query (`resolve`), or an HTTP request (`fetch`)."""
     method: Method | None = None

@@ -20,7 +20,7 @@ BURST_S = 2.0
 REPORT_LINES_MAX, REPORT_LINE_MAX, REPORT_LENGTH_MAX, FRAMES_MAX = 20, 2000, 8000, 3
 REPORT_WORDS_MIN = 7
 SAME_REPORT_S = 0.5
-_COMPLAINT = re.compile(r"(?i)\b(empty|mismatch|invalid|bad|missing|unexpected|damaged|not)\b")
+_MILD_ERROR = re.compile(r"(?i)\b(empty|mismatch|invalid|bad|missing|unexpected|damaged|not)\b")
 _WORD = re.compile(r"\b[^\W\d]{2,}\b")
 _STACK_FRAME = re.compile(r'\s+(at |File "|raise |\.\.\. \d+ more)|\t|[\w./*()]+\(.*\)$')
 _ERRORS = (
@@ -88,7 +88,7 @@ def report_around(message: str, lines: Sequence[tuple[float, str]]) -> str:
     while first > max(0, last - REPORT_LINES_MAX) and lines[first - 1][0] >= lines[last][0] - SAME_REPORT_S:
         is_short = sum(len(_WORD.findall(text)) for text in texts[first : last + 1]) < REPORT_WORDS_MIN
         previous = texts[first - 1]
-        if not (is_short or previous[:1].isspace() or last_error([previous]) or _COMPLAINT.search(previous)):
+        if not (is_short or previous[:1].isspace() or last_error([previous]) or _MILD_ERROR.search(previous)):
             break
         first -= 1
     frames = itertools.takewhile(lambda text: text[:1].isspace(), texts[last + 1 : last + 1 + FRAMES_MAX])
