@@ -38,8 +38,16 @@ class Unconfirmed(Exception):
     """The operation may or may not take effect. The session stays usable."""
 
 
-class AccessDenied(Exception):
+class LoginUnusable(Exception):
+    """The server answers, but does not serve this login. Its database may not exist yet, for example."""
+
+
+class AccessDenied(LoginUnusable):
     """The server has rejected the credentials."""
+
+
+class RoleHidden(AccessDenied):
+    """The user may not ask whether the server is a follower."""
 
 
 class Tunnels:

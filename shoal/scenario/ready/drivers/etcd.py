@@ -11,6 +11,9 @@ from shoal.scenario.models.base import Request
 from shoal.scenario.ready.drivers.http_api import HttpSession
 from shoal.scenario.ready.session import OTHER_VALUE, AccessDenied, NoEffect, Unconfirmed, Value
 
+FAILED_PRECONDITION = 9
+"""The gRPC status of a login while authentication is off."""
+
 
 def _encoded(value: object) -> str:
     return b64encode(str(value).encode()).decode()
@@ -27,7 +30,9 @@ class EtcdSession(HttpSession):
         super().connect()
         if self.login.password:
             login = {"name": self.login.user, "password": self.login.password}
-            self.headers["Authorization"] = self._call("auth/authenticate", login)["token"]
+            response, text = self.request("POST", "/v3/auth/authenticate", json.dumps(login))
+            if not text.startswith("{") or json.loads(text).get("code") != FAILED_PRECONDITION:
+                self.headers["Authorization"] = _parse_reply(response.status, text)["token"]
 
     def has_store(self, store: str) -> bool:
         return "kvs" in self._call("kv/range", {"key": _encoded(store)})
@@ -61,8 +66,12 @@ class EtcdSession(HttpSession):
 
     def _call(self, method: str, body: object) -> Any:
         response, text = self.request("POST", f"/v3/{method}", json.dumps(body))
-        if response.status == HTTPStatus.BAD_REQUEST:  # etcd's status for a missing or wrong password
-            raise AccessDenied(f"HTTP {response.status}: {text}")
-        if response.status != HTTPStatus.OK or "header" not in (reply := json.loads(text)):
-            raise Unconfirmed(f"HTTP {response.status}: {text}")
-        return reply
+        return _parse_reply(response.status, text)
+
+
+def _parse_reply(status: int, text: str) -> Any:
+    if status == HTTPStatus.BAD_REQUEST:  # etcd's status for a missing or wrong password
+        raise AccessDenied(f"HTTP {status}: {text}")
+    if status != HTTPStatus.OK or "header" not in (reply := json.loads(text)):
+        raise Unconfirmed(f"HTTP {status}: {text}")
+    return reply

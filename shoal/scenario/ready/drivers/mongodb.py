@@ -6,6 +6,7 @@ import re
 from typing import Any
 from urllib.parse import quote
 
+import pymongo
 from pymongo import MongoClient, WriteConcern
 from pymongo.collection import Collection
 from pymongo.errors import OperationFailure
@@ -24,6 +25,10 @@ WRITE_CONCERNS = {
     "local": WriteConcern(1),
     "default": WriteConcern(),
 }
+BARRIER = "barrier"
+"""The id of the document whose update brings all earlier writes into the journal."""
+SERVER_PATIENCE = 2
+"""After this many of the client's timeouts, the server gives up an operation, too (maxTimeMS)."""
 TEMPORARY_SERVER = "docker-entrypoint-temp-mongod.pid"
 """The PID file of the server that the official image runs on the usual port while it creates the users."""
 _NOISE = re.compile(r"/\S+/server\.sock:? ?|(, full error| \(configured timeouts|, Timeout): .*", re.DOTALL)
@@ -38,7 +43,7 @@ class MongodbSession(Session):
         path = self.cleanup.enter_context(unix_relay(self.tunnels))
         self._client: MongoClient[dict[str, Any]] = MongoClient(
             f"mongodb://{quote(path, safe='')}",
-            username=self.login.user or None,
+            username=self.login.user if self.login.password else None,
             password=self.login.password or None,
             authSource=self.login.database if self.spec.user and self.login.database else "admin",
             directConnection=True,
@@ -67,9 +72,26 @@ class MongodbSession(Session):
     def create_store(self, store: str) -> None:
         self._require_primary()
         if not self.has_store(store):
-            self._database.create_collection(store, write_concern=MAJORITY, check_exists=False)
+            try:
+                with pymongo.timeout(SERVER_PATIENCE * self.timeout_s):
+                    self._database.create_collection(store, write_concern=MAJORITY, check_exists=False)
+            except OperationFailure as error:
+                raise self._classified(error) from None
 
     def read(self, store: str, key: int, *, may_lag: bool) -> Value:
+        with pymongo.timeout(SERVER_PATIENCE * self.timeout_s):
+            value = self._read(store, key, may_lag=may_lag)
+            if self._is_standalone and WRITE_CONCERNS[self.consistency] is MAJORITY and not may_lag:
+                # A single server shows a write before it is durable, so a crash could take the value back.
+                collection = self._database.get_collection(store, write_concern=MAJORITY)
+                collection.update_one({"_id": BARRIER}, {"$inc": {"v": 1}}, upsert=True)
+        return value
+
+    def write(self, store: str, key: int, request: Request) -> None:
+        with pymongo.timeout(SERVER_PATIENCE * self.timeout_s):
+            self._write(store, key, request)
+
+    def _read(self, store: str, key: int, *, may_lag: bool) -> Value:
         level = None if self.consistency == "default" else self.consistency
         if may_lag or self._is_standalone:
             level = "local"
@@ -78,11 +100,11 @@ class MongodbSession(Session):
             self._require_primary()
         collection = self._database.get_collection(store, read_concern=ReadConcern(level))
         if self.spec.model == "set":
-            return tuple(collection.distinct("_id"))
+            return tuple(element for element in collection.distinct("_id") if element != BARRIER)
         document = collection.find_one({"_id": key})
         return None if document is None else int(document["v"])
 
-    def write(self, store: str, key: int, request: Request) -> None:
+    def _write(self, store: str, key: int, request: Request) -> None:
         self._require_primary()
         collection: Collection[dict[str, Any]] = self._database.get_collection(
             store, write_concern=WRITE_CONCERNS[self.consistency]

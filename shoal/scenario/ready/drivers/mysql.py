@@ -6,12 +6,14 @@ import pymysql
 from pymysql.constants import ER
 
 from shoal.scenario.ready.drivers.sql import Rows, SqlSession
-from shoal.scenario.ready.session import AccessDenied, NoEffect
+from shoal.scenario.ready.session import AccessDenied, LoginUnusable, NoEffect, RoleHidden
 
 OWN_DATABASE = "shoal"
 CONFLICTS = (ER.LOCK_DEADLOCK, ER.LOCK_WAIT_TIMEOUT, ER.CHECKREAD)
 """The usual errors inside a transaction, after which the connection can roll back and go on."""
+ACCESS_DENIED_NO_PASSWORD = 1698
 DENIED = (
+    ACCESS_DENIED_NO_PASSWORD,
     ER.ACCESS_DENIED_ERROR,
     ER.DBACCESS_DENIED_ERROR,
     ER.TABLEACCESS_DENIED_ERROR,
@@ -46,8 +48,10 @@ class MysqlSession(SqlSession):
         try:
             self._connection.select_db(self.login.database or OWN_DATABASE)
         except pymysql.Error as error:
-            if self.login.database or error.args[0] != ER.BAD_DB_ERROR:
+            if error.args[0] != ER.BAD_DB_ERROR:
                 raise self._classified(error) from None
+            if self.login.database:
+                raise LoginUnusable(self.describe_error(error)) from None
             return False
         return True
 
@@ -63,17 +67,20 @@ class MysqlSession(SqlSession):
                     break
                 if error.args[0] != ER.PARSE_ERROR:
                     raise
+        if len(self.spec.source_containers) > 1 and not self.spec.to:
+            raise RoleHidden(f"{self.login.user} may not run SHOW REPLICA STATUS, so the source is not known")
         return True
 
     def has_store(self, store: str) -> bool:
+        self.is_primary()  # refuses a login that cannot tell, before the workload begins
         return self._select_database() and (store,) in self.execute("show tables").rows
 
     def create_store(self, store: str) -> None:
         self.require_primary()
-        if not self._select_database():
+        if not self.login.database:  # even if it exists: a replica that has joined since then may lack it
             self.execute(f"create database if not exists {OWN_DATABASE}")
             self._select_database()
-        super().create_store(store)
+        self.execute(self.table_definition(store))
 
     def execute(self, statement: str) -> Rows:
         try:

@@ -16,7 +16,7 @@ from shoal.scenario.docker.commands import NO_ANSWER
 from shoal.scenario.models.base import Request
 from shoal.scenario.ready.session import OTHER_VALUE, AccessDenied, NoEffect, Session, Unconfirmed, Value
 
-NO_MESSAGE, NO_STREAM, WRONG_LAST_SEQUENCE = 10037, 10059, 10071
+NO_MESSAGE, NO_STREAM, WRONG_LAST_SEQUENCE = (10037,), (10059,), (10071, 10164)
 """Values of `err_code` (nats-server: server/errors.json)."""
 REPLICAS_USUAL, REPLICAS_MAX = 3, 5
 
@@ -114,10 +114,13 @@ class NatsSession(Session):
         """Return the last value of a subject, and its sequence number."""
         query = {"last_by_subj": f"{store}.{key}"}
         if (reply := self._request(f"$JS.API.STREAM.MSG.GET.{store}", query, NO_MESSAGE)) is None:
+            # The server gives this code for any error of its storage, so its index must agree.
+            if self._stream_state(store, {"subjects_filter": f"{store}.{key}"}).get("subjects"):
+                raise NoEffect("the stream has a message for this key, but has not returned it")
             return None, 0
         return int(b64decode(reply["message"]["data"])), reply["message"]["seq"]
 
-    def _stream_state(self, store: str, query: object, tolerated: int = 0) -> Any:
+    def _stream_state(self, store: str, query: object, tolerated: tuple[int, ...] = ()) -> Any:
         if (reply := self._request(f"$JS.API.STREAM.INFO.{store}", query, tolerated)) is None:
             return None
         if "cluster" in reply and not reply["cluster"].get("leader"):  # then any replica answers
@@ -125,9 +128,13 @@ class NatsSession(Session):
         return reply["state"]
 
     def _request(
-        self, subject: str, body: object, tolerated: int = 0, headers: dict[str, str] | None = None
+        self,
+        subject: str,
+        body: object,
+        tolerated: tuple[int, ...] = (),
+        headers: dict[str, str] | None = None,
     ) -> Any:
-        """Send a request, and return its reply; None if that is the error with the code ``tolerated``."""
+        """Send a request, and return its reply; None if that is an error with a code in ``tolerated``."""
         asking = self._client.request(subject, json.dumps(body).encode(), self.timeout_s, headers=headers)
         self._asking = self._loop.create_task(asking)
         try:
@@ -142,6 +149,6 @@ class NatsSession(Session):
             raise ConnectionError("the server has closed the connection") from None
         if (refusal := reply.get("error")) is None:
             return reply
-        if refusal.get("err_code") != tolerated:
+        if refusal.get("err_code") not in tolerated:
             raise Unconfirmed(f"{refusal.get('description')} (error {refusal.get('err_code')})")
         return None

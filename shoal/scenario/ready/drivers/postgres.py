@@ -4,20 +4,32 @@ from __future__ import annotations
 
 from pg8000.native import Connection, DatabaseError
 
+from shoal.scenario.models.base import Request
 from shoal.scenario.ready.drivers.sql import Rows, SqlSession
-from shoal.scenario.ready.session import AccessDenied, NoEffect, Unconfirmed
+from shoal.scenario.ready.session import AccessDenied, LoginUnusable, NoEffect, Unconfirmed, Value
 
 ROLLED_BACK = ("40001", "40P01", "25006")
 """The SQLSTATEs serialization_failure, deadlock_detected and read_only_sql_transaction."""
 DENIED = ("28000", "28P01", "42501")
 """invalid_authorization_specification, invalid_password and insufficient_privilege."""
+UNUSABLE = ("3D000", "08P01")
+"""invalid_catalog_name, and protocol_violation, with which PgBouncer refuses any login."""
+WAITING_MAX = 20
+"""How many of the server's connections, by default 100, the writes that have timed out may occupy."""
+COUNT_WAITING = (
+    "select count(*) from pg_stat_activity where application_name = 'shoal'"
+    " and (wait_event = 'SyncRep' or wait_event_type = 'Lock')"
+)
 
 
 class PostgresSession(SqlSession):
-    """A session with a primary or a standby of PostgreSQL."""
+    """A session with a primary or a standby of PostgreSQL.
+
+    No setting outlasts its transaction, because a pooler passes the server's session on to other programs.
+    """
 
     on_conflict = "on conflict (k) do update set"
-    _is_primary = False
+    _is_primary = _has_written = False
 
     def connect(self) -> None:
         try:
@@ -30,28 +42,52 @@ class PostgresSession(SqlSession):
                 application_name="shoal",
             )
         except DatabaseError as error:
+            if _fields_of(error).get("C") in UNUSABLE:
+                raise LoginUnusable(self.describe_error(error)) from None
             raise self._classified(error) from None
         self.cleanup.callback(self._connection.close)
 
     def is_primary(self) -> bool:
-        # A primary becomes a standby only by a restart. A standby has no serializable level.
-        if not self._is_primary and not self.execute("select pg_is_in_recovery()").rows[0][0]:
-            if self.isolation_level:
-                self.execute(f"set default_transaction_isolation = '{self.isolation_level}'")
-            self._is_primary = True
+        # A primary becomes a standby only by a restart.
+        self._is_primary = self._is_primary or not self._run("select pg_is_in_recovery()").rows[0][0]
         return self._is_primary
 
     def has_store(self, store: str) -> bool:
-        return bool(self.execute(f"select to_regclass('{store}') is not null").rows[0][0])
+        return bool(self._run(f"select to_regclass('{store}') is not null").rows[0][0])
 
     def create_store(self, store: str) -> None:
-        self.execute("set synchronous_commit = local")  # the table itself is to survive a power failure
-        super().create_store(store)
+        self.require_primary()
+        # The table itself is to survive a power failure.
+        self._run(f"set local synchronous_commit = local; {self.table_definition(store)}")
+
+    def read(self, store: str, key: int, *, may_lag: bool) -> Value:
+        # A pooler can hide a restart, and a standby refuses only the serializable level.
+        self._is_primary &= self.consistency == "serializable"
+        return super().read(store, key, may_lag=may_lag)
+
+    def write(self, store: str, key: int, request: Request) -> None:
+        # A commit that waits for a standby outlives its client. Cancelling it would show readers a value that
+        # a failover can lose. So the session that follows a timeout holds its writes back instead.
+        self.require_primary()
+        if not self._has_written and self._run(COUNT_WAITING).rows[0][0] >= WAITING_MAX:
+            raise NoEffect("not sent, because too many earlier writes still wait in the server")
+        self._has_written = True
+        super().write(store, key, request)
 
     def execute(self, statement: str) -> Rows:
+        begins_transaction = not self._is_in_transaction and statement not in ("commit", "rollback")
+        if not (begins_transaction and self._is_primary and self.isolation_level):
+            return self._run(statement)
+        level = f"isolation level {self.isolation_level}"
+        return self._run(
+            f"begin {level}" if statement == "begin" else f"set transaction {level}; {statement}"
+        )
+
+    def _run(self, statements: str) -> Rows:
+        """Send statements in one message. Outside a transaction, they form one of their own."""
         self._connection.notices.clear()
         try:
-            rows = self._connection.run(statement)
+            rows = self._connection.run(statements)
         except DatabaseError as error:
             raise self._classified(error) from None
         # If its wait for a synchronous standby is cancelled, a commit succeeds with only a warning.

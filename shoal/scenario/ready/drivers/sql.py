@@ -42,10 +42,10 @@ class SqlSession(Session):
         if not (self._is_in_transaction or self.is_primary()):
             raise NotPrimary
 
-    def create_store(self, store: str) -> None:
-        self.require_primary()
+    def table_definition(self, store: str) -> str:
+        """Return the statement that creates a store."""
         kind = "text" if self.spec.model == "list-append" else "bigint"
-        self.execute(f"create table if not exists {store} (k bigint primary key, v {kind})")
+        return f"create table if not exists {store} (k bigint primary key, v {kind})"
 
     def read(self, store: str, key: int, *, may_lag: bool) -> Value:
         if not may_lag:

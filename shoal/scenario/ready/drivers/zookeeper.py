@@ -36,8 +36,13 @@ class _TunnelHandler(SequentialThreadingHandler):  # type: ignore[misc]
             raise ConnectionAbortedError("the connection has ended")
         return self._tunnels.pop()
 
-    def select(self, reading: Sequence[Any], writing: Sequence[Any], failing: Sequence[Any], _: float) -> Any:
-        return super().select(reading, writing, failing)
+    def select(
+        self, reading: Sequence[Any], writing: Sequence[Any], failing: Sequence[Any], wait_s: float
+    ) -> Any:
+        if len(reading) < 2:  # within a message
+            return super().select(reading, writing, failing)
+        # Between messages, kazoo must wake up to ping. After an empty list, it would leave a silent server.
+        return super().select(reading, writing, failing, wait_s)[0] or [None], [], []
 
 
 class ZookeeperSession(Session):
