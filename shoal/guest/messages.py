@@ -162,6 +162,8 @@ class Played(Message, frozen=True):
     records: tuple[Record, ...]
     missing: tuple[MissingKernelFeature, ...] = ()
     copies: tuple[FolderCopy, ...] = ()
+    passwords: tuple[tuple[str, str], ...] = ()
+    """The names and values of the passwords that were found in containers, for the host to mask."""
 
 
 class Stopped(Message, frozen=True):

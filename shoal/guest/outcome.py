@@ -16,6 +16,8 @@ from shoal.guest.inputs import RunInputHash, hashes_by_input_group, input_checks
 from shoal.guest.machine import BootConfig
 from shoal.guest.messages import Played
 from shoal.guest.missing import result_allowing_for_missing_features
+from shoal.masking.known import known_secrets
+from shoal.masking.rules import Source
 from shoal.scenario.results.guest_run import WORLD, GuestRun, ReplayId
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.workload_result import OperationResult
@@ -28,6 +30,7 @@ def result_of(played: Played, inputs: Sequence[RunInputHash], boot: BootConfig) 
 
     The result includes hashes of the run's inputs and output, so that a replay can be compared with it.
     """
+    known_secrets.add_variables(dict(played.passwords), Source.AMBIENT)
     result, status = (
         result_allowing_for_missing_features(played),
         played.status,

@@ -171,6 +171,7 @@ async def _deploy_and_play(
                 tuple(journal.records_for_initial_page_load),
                 stop.missing_kernel_features(),
                 tuple(recording.copies),
+                tuple(deployment.docker.found_passwords.items()),
             )
         )
         device.restore_snapshot()

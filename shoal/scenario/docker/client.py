@@ -27,6 +27,8 @@ class DockerClient(ContainerCommandRunner):
         super().__init__(testbed)
         self.ended_nodes: set[str] = set()
         """The nodes that were killed or restarted."""
+        self.found_passwords: dict[str, str] = {}
+        """The passwords that ready clients have found in containers, by the names that mask them."""
         self.unused_stores: list[WorkloadStore] = []
         """The stores that the deployment has created for ready clients, until their workloads begin."""
         self.knows_all = True

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import io
-import itertools
 import json
-import shlex
 import tarfile
-from collections.abc import Iterator, Mapping, Sequence
-from string import Template
+from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import NamedTuple
 from urllib.parse import quote
 
@@ -16,6 +14,7 @@ from shoal.masking.known import REFERENCE, known_secrets
 from shoal.masking.rules import Source
 from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.stores import Login
+from shoal.scenario.ready.settings import ServerSettings
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed
@@ -29,11 +28,17 @@ class Account(NamedTuple):
     password: str
     user: str = ""
     default_user: str = ""
+    empty_if: tuple[str, ...] = ()
+    """The variables that allow the password to be empty."""
+    random_if: tuple[str, ...] = ()
+    """The variables that replace the password with a random one."""
 
 
+_EMPTY_ROOT = ("MYSQL_ALLOW_EMPTY_PASSWORD", "MARIADB_ALLOW_EMPTY_ROOT_PASSWORD", "ALLOW_EMPTY_PASSWORD")
+_RANDOM_ROOT = ("MYSQL_RANDOM_ROOT_PASSWORD", "MARIADB_RANDOM_ROOT_PASSWORD")
 _MYSQL = (
-    Account("MARIADB_ROOT_PASSWORD", default_user="root"),
-    Account("MYSQL_ROOT_PASSWORD", default_user="root"),
+    Account("MARIADB_ROOT_PASSWORD", default_user="root", random_if=_RANDOM_ROOT),
+    Account("MYSQL_ROOT_PASSWORD", default_user="root", empty_if=_EMPTY_ROOT, random_if=_RANDOM_ROOT),
     Account("MARIADB_PASSWORD", "MARIADB_USER"),
     Account("MYSQL_PASSWORD", "MYSQL_USER"),
 )
@@ -41,87 +46,88 @@ ACCOUNTS: Mapping[str, Sequence[Account]] = {
     "consul": [Account("CONSUL_HTTP_TOKEN")],
     "etcd": [Account("ETCD_ROOT_PASSWORD", default_user="root")],
     "mariadb": _MYSQL,
-    "mongodb": [Account("MONGO_INITDB_ROOT_PASSWORD", "MONGO_INITDB_ROOT_USERNAME")],
+    "mongodb": [
+        Account("MONGO_INITDB_ROOT_PASSWORD", "MONGO_INITDB_ROOT_USERNAME"),
+        Account("MONGODB_ROOT_PASSWORD", "MONGODB_ROOT_USER", "root"),
+    ],
     "mysql": _MYSQL,
     "nats": [Account("--pass", "--user"), Account("--auth")],
     "postgres": [
         Account("POSTGRES_PASSWORD", "POSTGRES_USER", "postgres"),
+        Account("POSTGRESQL_PASSWORD", "POSTGRESQL_USERNAME", "postgres"),
+        Account("POSTGRESQL_POSTGRES_PASSWORD", default_user="postgres"),
         Account("PGPASSWORD", "PGUSER", "postgres"),
     ],
-    "redis": [Account("--requirepass"), Account("REDIS_PASSWORD"), Account("REDISCLI_AUTH")],
+    "redis": [
+        Account("--requirepass"),
+        Account("REDIS_PASSWORD"),
+        Account("VALKEY_PASSWORD"),
+        Account("REDISCLI_AUTH"),
+    ],
     "zookeeper": [],
 }
-"""The first account that has a password is used."""
+"""In the order in which they are tried. Those whose password is not known come last."""
 DATABASES = {
     "mariadb": ("MARIADB_DATABASE", "MYSQL_DATABASE"),
     "mysql": ("MYSQL_DATABASE", "MARIADB_DATABASE"),
-    "postgres": ("POSTGRES_DB", "PGDATABASE"),
+    "postgres": ("POSTGRES_DB", "POSTGRESQL_DATABASE", "PGDATABASE"),
 }
 
 
 def mask_password(system: str, password: str | None) -> None:
     """Keep a ready client's password out of reports and saved scenarios."""
-    if password and not REFERENCE.search(password):
+    if system:
         known_secrets.add_public_names([system])
+    if password and not REFERENCE.search(password):
         known_secrets.add_variables({f"{system.upper()}_CLIENT_PASSWORD": password}, Source.AMBIENT)
 
 
-async def find_login(spec: ScenarioTraffic, container: str, docker: DockerClient) -> Login:
-    """Return the credentials for the clients in a container. Raises StepFailed."""
+async def find_logins(spec: ScenarioTraffic, container: str, docker: DockerClient) -> list[Login]:
+    """Return the credentials to try for the clients in a container, the best first. Raises StepFailed."""
     server = spec.to if spec.to in docker.containers else container
     inspected = await docker.send_container_request(server, "GET", "/json")
     if not ok(inspected):
         raise StepFailed(f"the settings of {server} cannot be read: {error_message(inspected)}", _UNREADABLE)
-    settings = _settings_of(json.loads(inspected.text)["Config"])
-
-    async def look_up(name: str) -> str:
-        if not settings.get(name) and (path := settings.get(f"{name}_FILE")):
-            return await _read_file(server, path, docker)
-        return settings.get(name, "")
-
-    user, password, database = spec.user, spec.password, spec.database
-    for account in ACCOUNTS[spec.system]:
-        name = spec.user if spec.user and password is not None else await look_up(account.user)
-        name = name or account.default_user
-        user = user or name
-        if password is None and spec.user in (None, name) and (found := await look_up(account.password)):
-            user, password = name, found
-    for variable in DATABASES.get(spec.system, ()):
-        database = database or await look_up(variable)
-    mask_password(spec.system, password)
-    return Login(user or "", password or "", database or "")
-
-
-def _settings_of(config: Mapping[str, Sequence[str] | None]) -> dict[str, str]:
-    """Return a container's environment variables, and the value of each `--option` of its command."""
-    settings = dict(entry.partition("=")[::2] for entry in config.get("Env") or ())
-    words = list(
-        _split_shell_lines([*(config.get("Entrypoint") or ()), *(config.get("Cmd") or ())], settings)
+    settings = ServerSettings(
+        json.loads(inspected.text)["Config"], partial(_read_file, server, docker=docker)
     )
-    for word, following in itertools.pairwise([*words, ""]):
-        if word.startswith("--"):
-            option, has_value, value = word.partition("=")
-            settings[option] = value if has_value else following
-    return settings
+    database = spec.database or await _first_value(settings, DATABASES.get(spec.system, ()))
+    known: list[tuple[str, str]] = []
+    others: list[tuple[str, str]] = []
+    for account in ACCOUNTS[spec.system]:
+        user = await settings.look_up(account.user) or account.default_user
+        if spec.user not in (None, user):
+            continue
+        if spec.password is None and (found := await _password_of(account, settings)) is not None:
+            known.append((user, found))
+            docker.found_passwords[f"{server}/{account.password.lstrip('-')}"] = found
+        elif user:
+            others.append((user, spec.password or ""))
+    mask_password(spec.system, spec.password)
+    known_secrets.add_variables(docker.found_passwords, Source.AMBIENT)
+    return [
+        Login(user, password, database or (user if spec.system == "postgres" else ""))
+        for user, password in dict.fromkeys(known + others or [(spec.user or "", spec.password or "")])
+    ]
 
 
-def _split_shell_lines(command: Sequence[str], environment: Mapping[str, str]) -> Iterator[str]:
-    for previous, word in itertools.pairwise(["", *command]):
-        if previous in ("-c", "-ec", "-euc"):
-            try:
-                yield from (Template(part).safe_substitute(environment) for part in shlex.split(word))
-            except ValueError:
-                continue  # only a shell understands this script
-        else:
-            yield word
+async def _password_of(account: Account, settings: ServerSettings) -> str | None:
+    """Return an account's password, which may be empty; None if it is not known."""
+    if await _first_value(settings, account.random_if):
+        return None
+    password = await settings.look_up(account.password)
+    return password if password or await _first_value(settings, account.empty_if) else None
+
+
+async def _first_value(settings: ServerSettings, names: Sequence[str]) -> str:
+    return next(filter(None, [await settings.look_up(name) for name in names]), "")
 
 
 async def _read_file(container: str, path: str, docker: DockerClient) -> str:
-    """Return the text of a file that a variable such as POSTGRES_PASSWORD_FILE names."""
+    """Return the text of a file that a setting such as POSTGRES_PASSWORD_FILE names, or ""."""
     archive = await docker.send_container_request(container, "GET", f"/archive?path={quote(path)}")
     if ok(archive):
         with tarfile.open(fileobj=io.BytesIO(archive.text.encode())) as packed:
             if (member := packed.next()) and member.isfile() and (file := packed.extractfile(member)):
                 return file.read().decode(errors="replace").rstrip("\n")
-    advice = "give the workload its `user` and `password`"
-    raise StepFailed(f"{path} in {container} cannot be read: {advice}", _UNREADABLE)
+    return ""
