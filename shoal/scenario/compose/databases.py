@@ -84,9 +84,18 @@ def system_of(service: Service) -> str:
     if "redis-sentinel" in programs or "--sentinel" in " ".join(service.get("command") or ()):
         return ""
     by_image = [name for name, system in SYSTEMS.items() if _image_name(service) in system.images]
-    if by_image and _runs_server(service, {}):
+    if by_image and _runs_server(service, {}) and not _is_job(service, SYSTEMS[by_image[0]].programs):
         return by_image[0]
     return next((name for name, system in SYSTEMS.items() if not programs.isdisjoint(system.programs)), "")
+
+
+def _is_job(service: Service, servers: tuple[str, ...]) -> bool:
+    """Return whether a service runs a script of its own in a server's image, with no sign of that server."""
+    program = posixpath.basename((service.get("entrypoint") or service.get("command") or [""])[0])
+    is_script = service.get("entrypoint") or program in SHELL_WORDS or program.endswith(".sh")
+    starts_server = program == "docker-entrypoint.sh" or not _programs_of(service, {}).isdisjoint(servers)
+    serves = service.get("ports") or service.get("expose") or _has_data_mount(service, {})
+    return bool(is_script and not (starts_server or serves))
 
 
 def _image_name(service: Service) -> str:

@@ -23,4 +23,5 @@ def ready_client_suggestions(scenario: Scenario, project: ComposeProjectOnHosts 
         servers = [name for name in systems if systems[name] == system]
         if tested.isdisjoint(servers):
             entry = f"{{system: {system}, model: set, from: [{', '.join(servers)}]}}"
-            yield f"Shoal has a ready client for {system}. To use it, add to traffic: {entry}"
+            split = " (one entry for each cluster)" if len(servers) > 1 else ""
+            yield f"Shoal has a ready client for {system}. To use it, add to traffic{split}: {entry}"

@@ -54,12 +54,14 @@ def test_check_suggests_a_client_for_each_untested_server(tmp_path):
           backup: {image: "postgres:15", command: [pg_dump]}
           sentinel: {image: "redis:7", command: [redis-server, s.conf, --sentinel]}
           tested: {image: "mongo:7"}
+          init: {image: "quay.io/coreos/etcd:v3.5.17", entrypoint: [bash, /add-users.sh]}
+          seed: {image: "mysql:8", command: [sh, -c, "until mysqladmin ping; do sleep 1; done"]}
     """)
     (tmp_path / "s.yaml").write_text(
         "compose: compose.yaml\ntraffic: [{system: mongodb, model: set, from: tested}]\nlasts: 1s"
     )
     command = sys.executable, "-m", "shoal", "scenario", "check", "s.yaml"
     assert subprocess.check_output(command, cwd=tmp_path, text=True).splitlines()[1:] == [
-        "s.yaml: Shoal has a ready client for etcd. To use it, add to traffic: "
+        "s.yaml: Shoal has a ready client for etcd. To use it, add to traffic (one entry for each cluster): "
         "{system: etcd, model: set, from: [etcd1, etcd2]}"
     ]
