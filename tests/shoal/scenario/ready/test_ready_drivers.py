@@ -70,9 +70,9 @@ def test_postgres_holds_writes_back_while_many_wait_for_a_standby(postgresql, mo
 
     def write(key):
         with connected(postgres.PostgresSession, port, "root", "", "postgres") as session:
-            session.create_store("waits")
             session.write("waits", key, Request("write", 1))
 
+    sql("create table waits (k bigint primary key, v bigint)")
     require_standby("absent")
     with ThreadPoolExecutor() as threads:
         try:
@@ -154,6 +154,7 @@ def test_an_idle_session_of_zookeeper_stays_open(tmp_path):
             with contextlib.suppress(ConnectionError):
                 return opened.enter_context(connected(zookeeper.ZookeeperSession, port))
 
-        session = wait_until(try_to_connect)
+        wait_until(try_to_connect)
+        session = try_to_connect()
         time.sleep(6)  # a session lasts 20 ticks
         assert not session.has_store("s")
