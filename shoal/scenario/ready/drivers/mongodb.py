@@ -27,7 +27,7 @@ WRITE_CONCERNS = {
 }
 BARRIER = "barrier"
 """The id of the document whose update brings all earlier writes into the journal."""
-SERVER_PATIENCE = 2
+SERVER_TIMEOUT_FACTOR = 2
 """After this many of the client's timeouts, the server gives up an operation, too (maxTimeMS)."""
 TEMPORARY_SERVER = "docker-entrypoint-temp-mongod.pid"
 """The PID file of the server that the official image runs on the usual port while it creates the users."""
@@ -73,13 +73,13 @@ class MongodbSession(Session):
         self._require_primary()
         if not self.has_store(store):
             try:
-                with pymongo.timeout(SERVER_PATIENCE * self.timeout_s):
+                with pymongo.timeout(SERVER_TIMEOUT_FACTOR * self.timeout_s):
                     self._database.create_collection(store, write_concern=MAJORITY, check_exists=False)
             except OperationFailure as error:
                 raise self._classified(error) from None
 
     def read(self, store: str, key: int, *, may_lag: bool) -> Value:
-        with pymongo.timeout(SERVER_PATIENCE * self.timeout_s):
+        with pymongo.timeout(SERVER_TIMEOUT_FACTOR * self.timeout_s):
             value = self._read(store, key, may_lag=may_lag)
             if self._is_standalone and WRITE_CONCERNS[self.consistency] is MAJORITY and not may_lag:
                 # A single server shows a write before it is durable, so a crash could take the value back.
@@ -88,7 +88,7 @@ class MongodbSession(Session):
         return value
 
     def write(self, store: str, key: int, request: Request) -> None:
-        with pymongo.timeout(SERVER_PATIENCE * self.timeout_s):
+        with pymongo.timeout(SERVER_TIMEOUT_FACTOR * self.timeout_s):
             self._write(store, key, request)
 
     def _read(self, store: str, key: int, *, may_lag: bool) -> Value:
