@@ -33,7 +33,8 @@ def without_consequences(result: Result) -> Verdict:
     others = [
         finding
         for finding in later
-        if not may_follow_from_outage(finding) and failure_id(finding) != failure_id(first)
+        if not may_follow_from_outage(finding)
+        and (finding.kind, failure_id(finding)) != (first.kind, failure_id(first))
     ]
     excuses = tuple(entry.reason for entry in verdict.discounted)
     return replace(verdict, findings=(first, *others), undecided=excuses)

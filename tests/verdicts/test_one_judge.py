@@ -199,7 +199,7 @@ def test_late_additions_to_a_counter_are_not_taken_for_markers(behaviour, tmp_pa
 @pytest.mark.parametrize("model", REGISTERS)
 def test_no_marker_overwrites_the_only_register(model, tmp_path):
     words, _, exported = with_final_reads((model, "has a hole", 0), tmp_path, keys=1)
-    assert words == {name: {"undecided"} for name in words}
+    assert words == {name: {"failed"} for name in words}
     assert "marker" not in exported
 
 

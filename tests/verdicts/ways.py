@@ -139,7 +139,7 @@ WAYS = {
     "assertion": Way("failed", "one leader", app(sdk_line("Always", "one leader")) + NO_PANIC),
     "a workload holds": Way("passed", "", set_in_a_file("web")),
     "a workload loses writes": Way("failed", " lost", set_in_a_file("web", "/tmp/other")),
-    "replicas never meet": Way("undecided", "make settle longer", set_in_a_file("[web, probe]")),
+    "replicas never meet": Way("failed", "has come no closer", set_in_a_file("[web, probe]")),
     "expectation": Way(
         "failed",
         "nobody",

@@ -184,15 +184,13 @@ def find_stalled_replicas(
     if len(groups) < 2 or final.unanswered or model.shows_markers is None:
         return
     later = ReplicaReadComparison(model, history, "marker")
-    # A marker replaces the value of a register, whether the replica has caught up or not.
-    markers = (write for write in history if write.phase == "marker" and written_key_value_pairs(write))
-    replaced_keys = set() if model.has_lists else {marker.key for marker in markers}
+    markers = [write for write in history if write.phase == "marker" and written_key_value_pairs(write)]
     stalled = f"has come no closer in {settle_s:g} s without faults (`settle`)"
     for name, witness in itertools.permutations(final.answers, 2):
         hole = _writes_only_other_replica_has(final.missing[name], final.missing[witness])
         if not hole.number or name in later.unanswered:
             continue
-        if name in later.answers and _has_come_closer(hole, later.missing[name], replaced_keys):
+        if name in later.answers and _has_come_closer(model, name, hole, later.missing[name], markers):
             continue
         read = max(later.answers.get(name, final.answers[name]).values(), key=lambda read: read.end)
         sentence = (
@@ -210,12 +208,21 @@ def find_stalled_replicas(
         yield Finding("replicas differ", sentence, read.end, (read,), cause=STAY_APART, symptom="unconfirmed")
 
 
-def _has_come_closer(hole: MissingWrites, still_missing: MissingWrites, replaced_keys: set[Hashable]) -> bool:
-    """Return whether a replica has got some of the writes in ``hole`` since the markers were written."""
-    if hole.writes:
-        telling = {write for write in hole.writes if write.key not in replaced_keys} or set(hole.writes)
-        return not telling <= set(still_missing.writes)
-    return still_missing.number < hole.number
+def _has_come_closer(
+    model: WorkloadModelJudge,
+    name: str,
+    hole: MissingWrites,
+    still_missing: MissingWrites,
+    markers: Operations,
+) -> bool:
+    """Return whether the replica ``name`` has got some of the writes in ``hole`` since the markers."""
+    if not hole.writes:  # a counter that has got nothing also lacks the markers of the others
+        of_others = sum(marker.client != name for marker in confirmed_writes(markers))
+        return still_missing.number < hole.number + of_others
+    # A marker replaces the value of a register, whether the replica has caught up or not.
+    replaced_keys = set() if model.has_lists else {marker.key for marker in markers}
+    telling = {write for write in hole.writes if write.key not in replaced_keys} or set(hole.writes)
+    return not telling <= set(still_missing.writes)
 
 
 def could_falsely_appear_caught_up(late: int, name: str, written_by: Mapping[str, int]) -> bool:

@@ -6,7 +6,7 @@ import sys
 from tests.support.waiting import TIMEOUT_S
 
 INTERRUPTED = """
-import ctypes, os, signal
+import ctypes, os, signal, socket
 from pathlib import Path
 from shoal.linux import held_syncs
 from shoal.node.edge.keeper.disk import sync_relay
@@ -19,7 +19,7 @@ signal.setitimer(signal.ITIMER_REAL, 0.01, 0.01)
 libc.sync()
 signal.setitimer(signal.ITIMER_REAL, 0)
 sync_relay._sync_volumes = lambda *_: os._exit(7)
-sync_relay.relay_sync_calls(listener, Path())
+sync_relay.relay_sync_calls(listener, socket.create_server(("127.0.0.1", 0)), Path())
 """
 
 

@@ -182,7 +182,8 @@ def test_whether_it_has_never_started(given, expected):
 
 
 def test_a_finding_is_about_the_first_crash_of_a_service():
-    (finding,) = outcome_of(facts(web(panic(), AGAIN, service="api"))).verdict.findings
+    finding, other_kind = outcome_of(facts(web(panic(), AGAIN, service="api"))).verdict.findings
+    assert other_kind.exit_digest != finding.exit_digest
     assert (finding.at, finding.subject, finding.cause) == (50, "api", "2 panic: boom")
 
 
