@@ -13,10 +13,7 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 
 FILE_LINES_MAX = 400
-LONG_FILES = {
-    "node/agent.py": "all parts of a node meet here, and nowhere else",
-    "shoal/cluster/testbed/testbed.py": "it has each method of Testbed, and passes the work on",
-}
+LONG_FILES = {"node/agent.py": "all parts of a node meet here, and nowhere else"}
 """The files that may be longer, and why. Add one rather than split a file that has one job."""
 
 GENERATED = ("node", "rpc")

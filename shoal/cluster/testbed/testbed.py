@@ -20,11 +20,7 @@ from shoal.cluster.connections import connect_store
 from shoal.cluster.engine_client import TIMED_OUT, EngineApiError, EngineClient
 from shoal.cluster.hosts.host import freeze_together, open_hosts
 from shoal.cluster.live import idle_nodes
-from shoal.cluster.record import (
-    ClusterError,
-    ClusterTimedOut,
-    require_live_cluster,
-)
+from shoal.cluster.record import ClusterError, ClusterTimedOut, require_live_cluster
 from shoal.cluster.testbed import attached, store_members, tunnels
 from shoal.cluster.testbed.crash_logs import NodeCrashLogScanner
 from shoal.cluster.testbed.disks import LiveDiskFaultInjector
@@ -329,9 +325,8 @@ class LiveTestbed:
     async def start_interactive_exec(
         self, node: str, container: str, command: tuple[str, ...]
     ) -> ExecStreams:
-        identity = parse_exec_id(
-            await self._send_api_request(node, *interactive_exec_request(container, command)), container
-        )
+        created = await self._send_api_request(node, *interactive_exec_request(container, command))
+        identity = parse_exec_id(created, container)
         return await attached.attach(self.configs[node].socket_path, identity)
 
     def connect_tunnel(self, node: str, container: str, tunnel: socket.socket, host: str, port: int) -> None:
