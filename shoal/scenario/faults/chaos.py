@@ -14,7 +14,8 @@ from msgspec.structs import replace
 
 from shoal.scenario.faults.drawing import FaultGenerator
 from shoal.scenario.faults.recipe import CommonRecipeFaultGenerator
-from shoal.scenario.faults.recipe_themes import NetworkFaultGenerator, recipe_for_seed
+from shoal.scenario.faults.recipe_network import NetworkFaultGenerator
+from shoal.scenario.faults.recipe_themes import recipe_for_seed
 from shoal.scenario.faults.varied_workloads import with_random_workload_options
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX

@@ -6,7 +6,7 @@ fault or during the recovery from it.
 Each seed chooses its own kinds of fault, their rate, how many targets a fault hits, and how often faults
 overlap. An even mix of all kinds would hardly ever find a bug that needs three kills in a row.
 
-This file has the seeds that mix all kinds. recipe_themes.py has those about the network or crash points.
+This file has the seeds that mix all kinds. recipe_themes.py says which seeds have another theme.
 """
 
 from __future__ import annotations
@@ -74,17 +74,26 @@ TAIL_S = 1.0
 """How long the clients go on once the system works again, so that they see what the last fault has done."""
 
 
+def may_hold_timeline(scenario: model.Scenario) -> bool:
+    """Return whether long waits are harmless. They would push the user's steps out of the user's faults."""
+    return not any(map(model.fault_duration_of, scenario.timeline))
+
+
 class CommonRecipeFaultGenerator(FaultGenerator):
-    """Generates the steps of the common recipe for one seed."""
+    """Generates the steps of the common recipe for a seed. ``turn`` counts the earlier seeds of its theme."""
 
     shares = SHARES
     severe = SEVERE
+    rare: tuple[RecipeKind, ...] = ("restart", "slow-disk", "command", "full-disk", "failing-disk")
+    """The first seeds open with these kinds in turn, so that even a short search draws each."""
     theme = ""
     """What the seed is mainly about, for the summary."""
 
-    def __init__(self, chaos: ScenarioChaos, scenario: model.Scenario, rng: random.Random) -> None:
+    def __init__(
+        self, chaos: ScenarioChaos, scenario: model.Scenario, rng: random.Random, turn: int = 0
+    ) -> None:
         super().__init__(chaos, scenario, rng)
-        self._scenario = scenario
+        self._scenario, self._turn = scenario, turn
         self._targets = tuple(self._busy_until)
         self._reach = targets_by_fault_kind(chaos, scenario)
         self._hosts = hosts_of_data_containers(scenario) if chaos.nodes else {}
@@ -95,6 +104,9 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         needed = self._reach.keys() & self.severe or set(self._reach)
         while needed.isdisjoint(self.kinds):
             self.kinds = [kind for kind in SHARES if kind in self._reach and rng.random() < self.shares[kind]]
+        rare = [kind for kind in self.rare if kind in self._reach]
+        self._opening_kinds = rare[turn : turn + 1]
+        self.kinds += [kind for kind in self._opening_kinds if kind not in self.kinds]
 
     @property
     def end_s(self) -> float:
@@ -118,17 +130,29 @@ class CommonRecipeFaultGenerator(FaultGenerator):
 
     def _power_failure_after_first_start(self) -> model.KillStep | None:
         """Return a power failure of as many targets as the user allows, before anything is written back."""
-        chaos, targets = self._chaos, self._reach.get("power-failure", ())
-        at = round_to_milliseconds(chaos.begins + FIRST_START_S)
+        return self._crash_of_all("power-failure", self._chaos.begins + FIRST_START_S)
+
+    def _crash_of_all(self, kind: RecipeKind, at_s: float) -> model.KillStep | None:
+        """Return a short crash of as many targets as the user allows; None if there is no time or target.
+
+        As long as one member lives, its memory makes up for what the others have stored wrongly.
+        """
+        chaos, at = self._chaos, round_to_milliseconds(at_s)
+        running = self._running_targets(kind, at)
         lasts = Seconds(max(SHORTEST_S, chaos.lasts_s[0]))
-        if not targets or at + lasts + FIRST_START_S > self._until_s:
+        if not running or at + lasts + TAIL_S > self._until_s:
             return None
-        if "power-failure" not in self.kinds:
-            self.kinds.append("power-failure")
+        if kind not in self.kinds:
+            self.kinds.append(kind)
         most = max(number_of_targets_to_pick(pick, len(self._targets)) for pick in chaos.pick or ("all",))
-        names = tuple(self._rng.sample(targets, min(most, len(targets))))
-        failure = self._random_crash_without_target("power-failure", self.kinds, at, lasts)
-        return replace(failure, **self._reserve_targets(names, at + lasts))
+        names = tuple(self._rng.sample(running, min(most, len(running))))
+        crash = self._random_crash_without_target(kind, self.kinds, at, lasts)
+        return replace(crash, **self._reserve_targets(names, at + lasts))
+
+    def _running_targets(self, kind: RecipeKind, at: float) -> list[str]:
+        """Return the targets of a kind of fault that no earlier fault has taken away at time ``at``."""
+        targets = self._reach.get(kind, ())
+        return [name for name in targets if self._busy_until[self._hosts.get(name, name)] < at]
 
     def _random_faults_from(self, begins: float) -> Iterator[model.AnyStep]:
         rng, chaos = self._rng, self._chaos
@@ -141,7 +165,8 @@ class CommonRecipeFaultGenerator(FaultGenerator):
             after_write_s = 0.0
             if rng.random() > AT_ONCE_RATE:
                 after_write_s = rng.uniform(0.0, min(AFTER_WRITE_S, max(0.0, self._until_s - at) / 2))
-            if fault := self._random_fault_of_kinds(self.kinds, at + after_write_s):
+            kinds = self._opening_kinds if is_first and self._opening_kinds else self.kinds
+            if fault := self._random_fault_of_kinds(kinds, at + after_write_s):
                 if is_first or rng.random() < WAIT_RATE:
                     yield from self._wait_for_write_step(at)
                 is_first = False
@@ -191,7 +216,7 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         """
         rng, at = self._rng, round_to_milliseconds(at_s)
         (kind,) = rng.choices(kinds, [self.shares[kind] for kind in kinds])
-        running = [name for name in self._reach[kind] if self._busy_until[self._hosts.get(name, name)] < at]
+        running = self._running_targets(kind, at)
         lasts_s = self._random_duration_s(kind)
         lasts = round_to_milliseconds(min(lasts_s, self._until_s - at))
         if lasts < SHORTEST_S or not running:
@@ -247,7 +272,7 @@ class CommonRecipeFaultGenerator(FaultGenerator):
 
     def _absence_of_peer(self, at: Seconds, lasts: Seconds) -> model.PauseStep | None:
         """Return a pause of a free target, so that the others store a new term or view."""
-        free = [name for name in self._reach.get("pause", ()) if self._busy_until[name] < at]
+        free = self._running_targets("pause", at)
         if not free:
             return None
         lasts = Seconds(min(lasts, self._chaos.lasts_s[1]))

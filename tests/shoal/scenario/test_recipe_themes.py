@@ -1,11 +1,13 @@
 """The recipe's seeds about the network and about crash points, and what a search says that it covered."""
 
 import random
+from collections import Counter
 
 import pytest
 
 from shoal.node.model.crash_points import CrashPointChooser, CrashPointSpec, DiskCallPattern
 from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.scenario.faults.recipe import SHARES
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.results.coverage import Coverage
 from shoal.scenario.schema import model
@@ -35,7 +37,7 @@ LOCAL = """  - {from: %s, model: register, clients: 1, every: 500ms, %s
 def test_half_of_the_seeds_are_about_the_network_and_have_readers():
     every = variants(workload=REGISTER)
     network = [variant for variant in every if "about the network" in variant.choices[0]]
-    assert 40 <= len(network) <= 60
+    assert len(network) == 50
     assert network == [variant for variant in every if variant.traffic[0].readers]
     steps = [step for variant in network for step in variant.timeline]
     cuts = [step for step in steps if isinstance(step, PartitionStep)]
@@ -44,6 +46,29 @@ def test_half_of_the_seeds_are_about_the_network_and_have_readers():
     assert any(8 < cut.lasts < 20 for cut in cuts)
     pauses = {(step.at, step.container) for step in steps if isinstance(step, model.PauseStep)}
     assert any((cut.at, *cut.containers) in pauses and "busiest=" in cut.containers[0] for cut in cuts)
+
+
+def test_the_first_ten_seeds_turn_on_every_kind():
+    kinds = {kind for variant in variants(count=10) for kind in variant.choices[0].split(": ")[1].split(", ")}
+    assert kinds == SHARES.keys() - {"command", "full-disk", "failing-disk"}
+
+
+def test_a_member_that_was_cut_off_returns_into_an_election():
+    at_failovers = set()
+    for variant in variants(count=10):
+        for wait in variant.timeline:
+            if isinstance(wait, model.WaitStep) and wait.until == "failover":
+                steps = (step for step in variant.timeline if step.at == wait.at)
+                at_failovers.add(" ".join(step.__struct_config__.tag for step in steps))
+    assert at_failovers == {"wait", "wait heal partition", "wait kill kill kill heal"}
+
+
+@pytest.mark.parametrize(
+    ("limit", "sizes"), [("", [3, 3]), ("pick: [one, majority]", [2, 2]), ("without: [kill]", [])]
+)
+def test_a_sweep_kills_as_many_members_at_once_as_the_user_allows(limit, sizes):
+    sweep = variants(f"{MEMBERS}, {limit}", count=6)[5]
+    assert list(Counter(kill.id for kill in kills(sweep) if not kill.point).values()) == sizes
 
 
 def test_no_fault_outlasts_the_users_limit():
