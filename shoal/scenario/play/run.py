@@ -44,6 +44,7 @@ from shoal.scenario.play.step_results import (
     build_step_result,
     report_failed_undo,
     report_step_result,
+    report_step_start,
 )
 from shoal.scenario.results.acceptance import with_accepted_failures
 from shoal.scenario.results.causes import with_cause_from_evidence
@@ -268,8 +269,7 @@ class Run:
         self._tests_containers |= isinstance(step, model.ExecStep) or bool(source_of(step))
         only_step = model.Scenario(title="", timeline=(step,))
         self.parties.tests_programs |= has_user_programs_under_test(only_step)
-        if not isinstance(step, model.ExpectStep):
-            self.log.log_progress(describe_step(step))
+        report_step_start(self.log, step, self.faults.active_faults())
         try:
             said = await self.executor.execute_step(number, step, self.seed)
         except StepFailed as error:

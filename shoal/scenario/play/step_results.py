@@ -2,16 +2,36 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from shoal.scenario.faults.record import Fault
 from shoal.scenario.play.background import is_background_step
 from shoal.scenario.play.log import RunLog
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
+from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.step_keys import is_optional
 from shoal.scenario.worlds.failure_facts import FailureFacts
 
 NOT_DONE = "not done: "
+
+
+def _is_routine_wait(step: model.AnyStep) -> bool:
+    """Return whether a step is the recipe's wait before a fault, which is logged only if it times out."""
+    return (
+        isinstance(step, model.WaitStep) and step.until == model.WRITE and step.id.startswith(DRAWN_ID_PREFIX)
+    )
+
+
+def report_step_start(log: RunLog, step: model.AnyStep, active_faults: Iterable[Fault]) -> None:
+    """Log a step as a progress line. A drawn `heal` names its faults, whose ids the user has never seen."""
+    if isinstance(step, model.HealStep) and step.id.startswith(DRAWN_ID_PREFIX):
+        for fault in active_faults:
+            if step.ends_fault_of(fault.step):
+                log.log_progress(f'heal "{describe_step(fault.step)}" early')
+    elif not (isinstance(step, model.ExpectStep) or _is_routine_wait(step)):
+        log.log_progress(describe_step(step))
 
 
 def report_step_result(
@@ -22,7 +42,8 @@ def report_step_result(
         text = f"{done.what}: {done.problem}" if names_step else done.problem
         log.fail_run("step", done.what, text, facts, None if is_background_step(step) else done.number)
     elif isinstance(step, model.ExpectStep | model.WaitStep) and not done.is_skipped:
-        log.log_progress(done.success_line)
+        if not _is_routine_wait(step):
+            log.log_progress(done.success_line)
     elif done.said and not isinstance(step, model.ExecStep):
         log.log_progress(done.said)  # what the fault does not reach, or why a drawn step was not done
 

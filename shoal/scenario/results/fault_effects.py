@@ -99,7 +99,8 @@ def fault_summary_lines(
     """
     for effect in effects[:LINES_MAX]:
         yield f"fault at {effect.at:.1f} s: {effect}"
-        yield from (f"  {line}" for line in risks(effect.step))
+        if not effect.is_drawn:  # the last line sums up the timing of random faults
+            yield from (f"  {line}" for line in risks(effect.step))
     if rest := effects[LINES_MAX:]:
         idle = sum(not effect.matched for effect in rest)
         yield f"and {counted(len(rest), 'more fault')}, {idle} of which touched nothing: --json lists all"

@@ -93,7 +93,9 @@ def test_transactions_pause_and_keys_are_replaced():
 def test_its_faults_meet_a_working_system_where_those_by_the_clock_do_not():
     def share(chaos):
         scenario = parse(STORE % "" + chaos)
-        text = "\n".join(summary(scenario, play(scenario, 1).result))
+        result = play(scenario, 1).result
+        text = "\n".join(summary(scenario, result))
+        assert not any("for a new write" in line.what for line in result.story)
         assert "came late" not in text
         working, faults = re.search(r"(\d+) of (\d+) random faults met a working system", text).groups()
         return int(working) / int(faults)
