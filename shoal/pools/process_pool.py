@@ -13,11 +13,13 @@ import signal
 import threading
 from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator
-from concurrent.futures import Executor, ProcessPoolExecutor, wait
+from concurrent.futures import CancelledError, Executor, ProcessPoolExecutor, wait
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager
+from ctypes import c_bool
 from functools import partial
 from itertools import chain, cycle, islice
+from multiprocessing.process import BaseProcess
 from multiprocessing.queues import SimpleQueue
 from multiprocessing.util import Finalize
 from typing import TypeVar
@@ -39,6 +41,12 @@ _playing = threading.Lock()
 _starting = threading.Lock()
 
 
+class _Worker:
+    """What a worker shares with the process that has started it."""
+
+    is_search_over = c_bool()
+
+
 def play_seeds(
     play: Callable[[int], Outcome],
     seeds: Iterable[int],
@@ -57,27 +65,47 @@ def play_seeds(
     context = multiprocessing.get_context(_multiprocessing_start_method())
     with _deferred_interrupts(), exclude_cwd_from_child_imports():
         free: SimpleQueue[int] = context.SimpleQueue()
-        pool = ProcessPoolExecutor(workers, context, initializer=_initialize_worker, initargs=(free,))
+        is_over = context.RawValue(c_bool)
+        pool = ProcessPoolExecutor(workers, context, initializer=_initialize_worker, initargs=(free, is_over))
         try:
             for _ in range(workers):
                 pool.submit(int)  # the pool spawns workers only on demand
         finally:
             for processor in assign_cpus(workers):  # blocked until now, so no submit reused an idle worker
                 free.put(processor)
+    members = list(pool._processes.values())  # only Python 3.14 has terminate_workers
     try:
-        yield from play_in_seed_order(pool, play, chain(first, later), workers * AHEAD, on_wait)
+        yield from play_in_seed_order(
+            pool, partial(_play_unless_over, play), chain(first, later), workers * AHEAD, on_wait
+        )
     except BrokenProcessPool:
         raise Failed(
             "a process that plays seeds was killed, perhaps because the machine has too little memory: "
             "play on fewer processors, as in `taskset --cpu-list 0 ...`"
         ) from None
     except KeyboardInterrupt:
-        # The signal may have come to this process alone, whose results must not wait for a long seed.
-        for worker in list(pool._processes.values()):  # only Python 3.14 has terminate_workers
-            worker.terminate()
+        _terminate(members)
         raise
     finally:
-        pool.shutdown(wait=True, cancel_futures=True)
+        is_over.value = True
+        try:
+            pool.shutdown(wait=True, cancel_futures=True)
+        except KeyboardInterrupt:  # the pool could no longer tell its workers to end
+            _terminate(members)
+            raise
+
+
+def _terminate(workers: Iterable[BaseProcess]) -> None:
+    """Pass on a signal that may have come to this process alone, whose results must not wait for a seed."""
+    for worker in workers:
+        worker.terminate()
+
+
+def _play_unless_over(play: Callable[[int], Outcome], seed: int) -> Outcome:
+    """Play a seed in a worker. The pool itself cannot cancel the seeds that it has queued for its workers."""
+    if _Worker.is_search_over.value:
+        raise CancelledError
+    return play(seed)
 
 
 def play_seeds_on_dask(
@@ -144,9 +172,10 @@ def _deferred_interrupts() -> Iterator[None]:
         signal.pthread_sigmask(signal.SIG_SETMASK, before)
 
 
-def _initialize_worker(free: SimpleQueue[int]) -> None:
+def _initialize_worker(free: SimpleQueue[int], is_over: c_bool) -> None:
     """Initialize a pool worker: make it exit with its parent, and pin it to a CPU from the queue ``free``."""
     exit_when_parent_exits()
+    _Worker.is_search_over = is_over
     for number in INTERRUPTS:
         if signal.getsignal(number) is not signal.SIG_IGN:
             signal.signal(number, _exit_after_grace_period)
