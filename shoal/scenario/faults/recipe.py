@@ -85,7 +85,7 @@ class CommonRecipeFaultGenerator(FaultGenerator):
     shares = SHARES
     severe = SEVERE
     rare: tuple[RecipeKind, ...] = ("restart", "slow-disk", "command", "full-disk", "failing-disk")
-    """The first seeds open with these kinds in turn, so that even a short search draws each."""
+    """The first seeds open with these kinds in turn, because a short search would seldom draw them."""
     theme = ""
     """What the seed is mainly about, for the summary."""
 

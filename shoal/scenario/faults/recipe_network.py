@@ -23,19 +23,18 @@ from shoal.scenario.schema.roles import BUSIEST, is_role
 from shoal.scenario.schema.values import Seconds
 
 NETWORK_SHARES: dict[RecipeKind, float] = {kind: share / 5 for kind, share in SHARES.items()} | {
-    "partition": 0.9, "pause": 0.7, "one-way": 0.6, "bridge": 0.3, "delay": 0.4, "loss": 0.3, "kill": 0.4,
+    "partition": 1.0, "pause": 0.7, "one-way": 0.6, "bridge": 0.3, "delay": 0.4, "loss": 0.3, "kill": 0.4,
 }  # fmt: skip
 ISOLATING: tuple[RecipeKind, ...] = ("partition", "one-way", "pause")
 FAILOVER_SHARES = (0.7, 0.9, 0.3, 0.9, 0.0, 0.6)
 """The shares of the seeds' time that go to failovers, in turn. Faults of fixed durations get the rest."""
 Ending: TypeAlias = Literal["return", "swap", "crash, then return", "return, then crash"]
-"""How the absence of a member ends. In a swap, another member is taken away just as the first returns."""
+"""How the absence of a member ends. In a swap, a random member is cut off just as the first returns."""
 ENDINGS: tuple[tuple[Ending, ...], ...] = (
     ("return",),
     ("swap", "crash, then return", "return, then crash"),
     ("return", "swap"),
     ("crash, then return", "return, then crash"),
-    ("swap",),
 )
 """The endings that the seeds choose from, in turn."""
 AIM_RATE = 0.7
@@ -60,9 +59,11 @@ class NetworkFaultGenerator(CommonRecipeFaultGenerator):
             share = FAILOVER_SHARES[self._turn % len(FAILOVER_SHARES)]
             last_s = begins + share * (self._until_s - begins)
             while (at := begins + rng.uniform(*self._chaos.every)) < last_s:
+                busy_until = dict(self._busy_until)
                 steps = self._failover_steps(round_to_milliseconds(at))
                 ends = max(steps[-1].at + GAP_S, *self._busy_until.values())
                 if ends >= self._until_s:
+                    self._busy_until = busy_until
                     break
                 yield from steps
                 begins = ends
@@ -74,9 +75,7 @@ class NetworkFaultGenerator(CommonRecipeFaultGenerator):
         The member may hold writes that nobody else has. Its successor would simply replace them, so some
         endings force an election in which the stale member takes part.
         """
-        ending: Ending = "return"
-        if not {"partition", "one-way"}.isdisjoint(self.kinds):  # a paused member accepts no writes
-            ending = self._rng.choice(ENDINGS[self._turn % len(ENDINGS)])
+        ending = self._random_ending()
         is_swap, is_plain = ending == "swap", ending == "return"
         target = self._random_aim(AIM_RATE if is_plain else 1.0)
         faults = self._absence_of(target, at, "first", may_pause=is_plain)
@@ -101,6 +100,17 @@ class NetworkFaultGenerator(CommonRecipeFaultGenerator):
             steps += [*self._wait_for_write_step(crash.at), crash]
         return steps
 
+    def _random_ending(self) -> Ending:
+        if {"partition", "one-way"}.isdisjoint(self.kinds):  # a paused member accepts no writes
+            return "return"
+        possible: set[Ending] = {"swap", "crash, then return", "return, then crash"}
+        if "kill" not in self._reach:
+            possible = {"swap"}
+        if any(map(is_role, self._targets)):  # until the old leader is back, two members may claim its role
+            possible &= {"return, then crash"}
+        ending = self._rng.choice(ENDINGS[self._turn % len(ENDINGS)])
+        return ending if ending in possible else "return"
+
     @property
     def _failover_limit(self) -> Seconds:
         """How long a member stays away at most."""
@@ -118,8 +128,9 @@ class NetworkFaultGenerator(CommonRecipeFaultGenerator):
         """
         rng, lasts = self._rng, self._failover_limit
         kinds = [kind for kind in self.kinds if kind in ISOLATING]
-        if not may_pause:
-            # Behind a one-way cut, the member still gets the writes of all clients.
+        if may_pause and "partition" in kinds:  # behind a one-way cut, the member could hear of its successor
+            kinds = [kind for kind in kinds if kind != "one-way"]
+        elif not may_pause:  # behind a one-way cut, the member still gets the writes of all clients
             kinds = ["one-way" if "one-way" in kinds else "partition"]
         (kind,) = rng.choices(kinds, [self.shares[kind] for kind in kinds])
         faults: list[model.AnyStep] = []

@@ -13,13 +13,13 @@ from shoal.scenario.faults.recipe import (
     CommonRecipeFaultGenerator,
 )
 from shoal.scenario.schema import model
-from shoal.scenario.schema.chaos_kinds import ScenarioChaos
+from shoal.scenario.schema.chaos_kinds import RecipeKind, ScenarioChaos
 from shoal.scenario.schema.values import Seconds
 
 CALM_S = 2.0
 """How long a sweep lets the system run without faults, so that it has data to lose."""
 ROUND_S, KILLS_IN_ROUND, ROUNDS_MAX = 0.6, 4, 250
-ROUNDS_THAT_KILL_ALL = (6, 13)
+ROUNDS_THAT_CRASH_ALL = (6, 13)
 """In these rounds, a cluster has to start from the files that the earlier crashes have left."""
 UNTRIED_POINT = model.CrashPoint(sweep=True, within=Seconds(2.0))
 
@@ -47,14 +47,15 @@ class CrashPointSweepGenerator(CommonRecipeFaultGenerator):
         first_s = begins + min(CALM_S, (self._until_s - begins) / 2)
         round_s = max(ROUND_S, chaos.every[0], (self._until_s - first_s) / ROUNDS_MAX)
         lasts = Seconds(max(ARMING_S, chaos.lasts_s[0]))
+        kind: RecipeKind = "power-failure" if "power-failure" in self.kinds else "kill"
         for number in range(max(1, int((self._until_s - first_s) / round_s))):
             at = round_to_milliseconds(first_s + number * round_s)
             target = self._rng.choice(self._reach["crash-point"])
             yield from self._wait_for_write_step(at)
             if (
                 len(self._targets) > 1
-                and number in ROUNDS_THAT_KILL_ALL
-                and (kill := self._crash_of_all("kill", at))
+                and number in ROUNDS_THAT_CRASH_ALL
+                and (kill := self._crash_of_all(kind, at))
             ):
                 yield kill
                 continue

@@ -21,6 +21,7 @@ from shoal.scenario.models.table import MODELS
 from shoal.scenario.observers.watches import WatchRecorder
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.result import Result
+from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from shoal.scenario.schema.model import FAILOVER, WRITE, Scenario, WaitStep
 from shoal.scenario.schema.planned import can_observe_successful_requests
 from shoal.scenario.validation.background import NO_WRITER
@@ -31,6 +32,9 @@ from shoal.scenario.worlds.testbed import StepFailed, Testbed, Unsupported
 ROUNDING_S = 0.001
 POLL_S = 0.2
 """How often printed histories are read."""
+MISSED_FAILOVERS_MAX = 2
+SHORT_WAIT_S = 3.0
+"""How long the recipe still waits for a failover after that many have not come."""
 
 
 class WaitStepExecutor:
@@ -50,6 +54,7 @@ class WaitStepExecutor:
         self._testbed, self._traffic, self._scenario = testbed, traffic, scenario
         self._watches, self._faults = watches, faults
         self._stuck_since: float | None = None
+        self._missed_failovers = 0
 
     async def wait_for_condition(self, step: WaitStep) -> None:
         """Wait until a container has the step's role, or a new write succeeds, as ``step.until`` says.
@@ -67,17 +72,21 @@ class WaitStepExecutor:
         since = self._testbed.now()
         faults = self._faults.active_faults() if step.until == FAILOVER else ()
         away = {name for fault in faults for name in self._faults.containers_taken_away(fault)}
-        was_in_checkup = self._is_in_checkup()
+        was_in_checkup, within_s = self._is_in_checkup(), float(step.within)
+        is_drawn_failover = step.until == FAILOVER and step.id.startswith(DRAWN_ID_PREFIX)
+        if is_drawn_failover and self._missed_failovers >= MISSED_FAILOVERS_MAX:
+            within_s = min(within_s, SHORT_WAIT_S)
         try:
             if step.optional and self._stuck_since is not None:  # a dead system costs only one long wait
                 async with asyncio.timeout(POLL_S):
                     await self._wait_for_write_since(self._stuck_since)
             self._stuck_since = since if step.until == WRITE else None  # a system need not fail over
-            async with asyncio.timeout(step.within):
+            async with asyncio.timeout(within_s):
                 await self._wait_for_write_since(since, away)
         except TimeoutError:
             since = since if self._stuck_since is None else self._stuck_since
             if not self._has_recorded_write_since(since, away):
+                self._missed_failovers += is_drawn_failover
                 problem = f"no write has been confirmed since {since:.1f} s"
                 is_unknown = was_in_checkup or self._is_in_checkup()
                 if is_unknown:

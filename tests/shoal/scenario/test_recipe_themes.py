@@ -7,6 +7,7 @@ import pytest
 
 from shoal.node.model.crash_points import CrashPointChooser, CrashPointSpec, DiskCallPattern
 from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.scenario.faults.chaos import generate_scenario_for_seed
 from shoal.scenario.faults.recipe import SHARES
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.results.coverage import Coverage
@@ -53,14 +54,42 @@ def test_the_first_ten_seeds_turn_on_every_kind():
     assert kinds == SHARES.keys() - {"command", "full-disk", "failing-disk"}
 
 
-def test_a_member_that_was_cut_off_returns_into_an_election():
+@pytest.mark.parametrize(
+    ("entry", "wanted"),
+    [
+        (MEMBERS, {"wait", "wait heal partition", "wait kill kill kill heal"}),
+        (f"{MEMBERS}, without: [kill]", {"wait", "wait heal partition"}),
+        ("containers: [role=leader]", {"wait"}),  # two members may claim a role at that moment
+    ],
+)
+def test_a_member_that_was_cut_off_returns_into_an_election(entry, wanted):
     at_failovers = set()
-    for variant in variants(count=10):
+    watch = "watch: {role: {containers: [n1, n2, n3], command: [role]}}"
+    scenario = parse(PROJECT % (REGISTER, entry) + watch)
+    for seed in range(10):
+        variant = generate_scenario_for_seed(scenario, seed)
         for wait in variant.timeline:
             if isinstance(wait, model.WaitStep) and wait.until == "failover":
                 steps = (step for step in variant.timeline if step.at == wait.at)
                 at_failovers.add(" ".join(step.__struct_config__.tag for step in steps))
-    assert at_failovers == {"wait", "wait heal partition", "wait kill kill kill heal"}
+    assert at_failovers == wanted
+
+
+def test_the_first_sweep_cuts_the_power_of_a_whole_cluster():
+    (sweep,) = variants(count=1)
+    crashes = [kill.power for kill in kills(sweep) if kill.at > 2 and not kill.point]
+    assert crashes == [True] * 6
+
+
+@pytest.mark.slow
+def test_a_system_without_failover_costs_two_long_waits():
+    chaos = "settle: 6s\nchaos: [{containers: [n2, n3], without: [kill, pause, restart]}]"
+    result = play(parse(THREE + LOCAL % ("n2", "") + chaos), 3).result
+    missed = [
+        round(step.ended - step.began) for step in result.steps if step.kind == "wait" and step.is_skipped
+    ]
+    assert (missed[:2], set(missed[2:])) == ([6, 6], {3})
+    assert any(line.what.startswith('heal "cut ') for line in result.story)
 
 
 @pytest.mark.parametrize(
