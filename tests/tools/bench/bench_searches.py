@@ -52,6 +52,7 @@ def project(name: str) -> Iterator[Path]:
 def search(version: Version, file: Path, seeds: int, limit_s: float = math.inf) -> tuple[float, str]:
     """Return the CPU time of a search, and what it has printed. Interrupt it at ``limit_s`` of CPU time."""
     command = version.programs / "shoal", "sim", file.name, "--seeds", str(seeds)
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # a job in the background ignores it
     before_s = cpu.tree_s(os.getpid()) - time.process_time()
 
     def spent_s() -> float:
