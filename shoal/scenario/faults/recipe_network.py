@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any, Literal, TypeAlias
+from itertools import cycle
+from typing import Any, Literal, NamedTuple, TypeAlias
 
 from msgspec.structs import replace
 
@@ -23,22 +24,43 @@ from shoal.scenario.schema.roles import BUSIEST, is_role
 from shoal.scenario.schema.values import Seconds
 
 NETWORK_SHARES: dict[RecipeKind, float] = {kind: share / 5 for kind, share in SHARES.items()} | {
-    "partition": 1.0, "pause": 0.7, "one-way": 0.6, "bridge": 0.3, "delay": 0.4, "loss": 0.3, "kill": 0.4,
+    "partition": 0.9, "pause": 0.7, "one-way": 0.4, "bridge": 0.3, "delay": 0.4, "loss": 0.3, "kill": 0.4,
 }  # fmt: skip
 ISOLATING: tuple[RecipeKind, ...] = ("partition", "one-way", "pause")
-FAILOVER_SHARES = (0.7, 0.9, 0.3, 0.9, 0.0, 0.6)
+FAILOVER_SHARES = (0.9, 0.9, 0.3, 0.9, 0.0, 0.6)
 """The shares of the seeds' time that go to failovers, in turn. Faults of fixed durations get the rest."""
 Ending: TypeAlias = Literal["return", "swap", "crash, then return", "return, then crash"]
 """How the absence of a member ends. In a swap, a random member is cut off just as the first returns."""
-ENDINGS: tuple[tuple[Ending, ...], ...] = (
-    ("return",),
-    ("swap", "crash, then return", "return, then crash"),
-    ("return", "swap"),
-    ("crash, then return", "return, then crash"),
+
+
+class Failover(NamedTuple):
+    """A way to take a member away, and to bring it back."""
+
+    kinds: tuple[RecipeKind, ...]
+    ending: Ending = "return"
+
+
+FAILOVERS = (
+    # The member wakes up before the cut ends, and has not heard of its successor.
+    Failover(("partition", "pause")),
+    Failover(("partition",)),
+    Failover(("pause",)),
+    # The members that are killed during the cut must remember what they had promised.
+    Failover(("partition", "kill")),
+    # Behind a one-way cut, a leader still gets the writes of all clients. Its successor would simply replace
+    # those writes, so these endings force an election in which the stale member takes part.
+    Failover(("one-way",), "crash, then return"),
+    Failover(("one-way",), "swap"),
+    Failover(("one-way",), "return, then crash"),
+    Failover(("partition", "pause")),
+    Failover(("one-way",), "crash, then return"),
+    Failover(("partition",), "swap"),
+    Failover(("one-way",)),
 )
-"""The endings that the seeds choose from, in turn."""
-AIM_RATE = 0.7
-PAUSE_WITH_CUT_RATE, KILL_IN_CUT_RATE = 0.5, 0.8
+"""A seed goes through these in order."""
+FAILOVER_STRIDE = 4
+"""How much further down that list each seed begins."""
+AIM_RATE = 0.85
 KILL_AFTER_S = (0.1, 1.0)
 CATCH_UP_S = 1.5
 """How long a member that has returned may repair its log before the next crash."""
@@ -50,66 +72,61 @@ class NetworkFaultGenerator(CommonRecipeFaultGenerator):
     """Draws mainly pauses and network faults. The first ones last until the system has failed over."""
 
     shares, severe, theme = NETWORK_SHARES, ISOLATING, "the network"
-    rare = ("pause", "one-way", "delay", "loss", "bridge")
+    rare = ("delay", "loss", "bridge")
 
     def _random_faults_from(self, begins: float) -> Iterator[model.AnyStep]:
-        rng, scenario = self._rng, self._scenario
-        can_wait = can_observe_successful_requests(scenario) and may_hold_timeline(scenario)
-        if can_wait and {*self.kinds} & {*ISOLATING}:
-            share = FAILOVER_SHARES[self._turn % len(FAILOVER_SHARES)]
-            last_s = begins + share * (self._until_s - begins)
-            while (at := begins + rng.uniform(*self._chaos.every)) < last_s:
-                busy_until = dict(self._busy_until)
-                steps = self._failover_steps(round_to_milliseconds(at))
-                ends = max(steps[-1].at + GAP_S, *self._busy_until.values())
-                if ends >= self._until_s:
-                    self._busy_until = busy_until
-                    break
-                yield from steps
-                begins = ends
+        share = FAILOVER_SHARES[self._turn % len(FAILOVER_SHARES)]
+        last_s = begins + share * (self._until_s - begins)
+        first = self._turn * FAILOVER_STRIDE % len(FAILOVERS)
+        for failover in cycle(filter(self._is_possible, FAILOVERS[first:] + FAILOVERS[:first])):
+            at = begins + log_uniform(self._rng, *self._chaos.every)
+            if at >= last_s:
+                break
+            before = dict(self._busy_until), list(self.kinds)
+            steps = self._failover_steps(failover, round_to_milliseconds(at))
+            ends = max(steps[-1].at + GAP_S, *self._busy_until.values())
+            if ends >= self._until_s:
+                self._busy_until, self.kinds = before
+                break
+            self.kinds += [kind for kind in failover.kinds if kind not in self.kinds]
+            yield from steps
+            begins = ends
         yield from super()._random_faults_from(begins)
 
-    def _failover_steps(self, at: Seconds) -> list[model.AnyStep]:
-        """Take one member away until the others have confirmed a write, and then bring it back.
+    def _is_possible(self, failover: Failover) -> bool:
+        if not (can_observe_successful_requests(self._scenario) and may_hold_timeline(self._scenario)):
+            return False
+        aims_during_cut = "kill" in failover.kinds or failover.ending in ("swap", "crash, then return")
+        if aims_during_cut and any(map(is_role, self._targets)):  # two members may then claim the role
+            return False
+        return all(kind in self._reach for kind in failover.kinds)
 
-        The member may hold writes that nobody else has. Its successor would simply replace them, so some
-        endings force an election in which the stale member takes part.
-        """
-        ending = self._random_ending()
-        is_swap, is_plain = ending == "swap", ending == "return"
-        target = self._random_aim(AIM_RATE if is_plain else 1.0)
-        faults = self._absence_of(target, at, "first", may_pause=is_plain)
+    def _failover_steps(self, failover: Failover, at: Seconds) -> list[model.AnyStep]:
+        """Take one member away until the others have confirmed a write, and then bring it back."""
+        rng, ending = self._rng, failover.ending
+        faults = self._absence_of(self._random_aim(), failover, at)
         steps = [*self._wait_for_write_step(at), *faults]
-        if is_plain and (kill := self._random_kill_during(faults)):
+        if "kill" in failover.kinds and (
+            kill := self._random_fault_of_kinds(["kill"], at + rng.uniform(*KILL_AFTER_S))
+        ):
             steps.append(kill)
             at = Seconds(kill.at + model.fault_duration_of(kill))
         steps.append(self._wait_for_failover_after(at))
         at = steps[-1].at
-        if is_swap:
-            steps.append(model.HealStep(at=at, ids=tuple(fault.id for fault in faults)))
+        heal = model.HealStep(at=at, ids=tuple(fault.id for fault in faults))
+        if ending == "swap":
             # There is no time to find the busiest sender, since the first member would catch up meanwhile.
-            faults = self._absence_of(self._rng.choice(self._targets), at, "second", may_pause=False)
-            steps += [*faults, self._wait_for_failover_after(at)]
+            faults = self._absence_of(rng.choice(self._targets), failover, at)
+            steps += [heal, *faults, self._wait_for_failover_after(at)]
             at = steps[-1].at
         if ending == "crash, then return" and (crash := self._crash_of_all("kill", at)):
-            return [*steps, crash, model.HealStep(at=at, ids=tuple(fault.id for fault in faults))]
+            return [*steps, crash, heal]
         for fault in reversed(faults):
-            at = round_to_milliseconds(at + log_uniform(self._rng, *LINGER_S))
+            at = round_to_milliseconds(at + log_uniform(rng, *LINGER_S))
             steps.append(model.HealStep(at=at, ids=(fault.id,)))
         if ending == "return, then crash" and (crash := self._crash_of_all("kill", at + CATCH_UP_S)):
             steps += [*self._wait_for_write_step(crash.at), crash]
         return steps
-
-    def _random_ending(self) -> Ending:
-        if {"partition", "one-way"}.isdisjoint(self.kinds):  # a paused member accepts no writes
-            return "return"
-        possible: set[Ending] = {"swap", "crash, then return", "return, then crash"}
-        if "kill" not in self._reach:
-            possible = {"swap"}
-        if any(map(is_role, self._targets)):  # until the old leader is back, two members may claim its role
-            possible &= {"return, then crash"}
-        ending = self._rng.choice(ENDINGS[self._turn % len(ENDINGS)])
-        return ending if ending in possible else "return"
 
     @property
     def _failover_limit(self) -> Seconds:
@@ -121,43 +138,27 @@ class NetworkFaultGenerator(CommonRecipeFaultGenerator):
         at = round_to_milliseconds(at + max(SHORTEST_S, self._chaos.lasts_s[0]))
         return model.WaitStep(at=at, until=model.FAILOVER, within=self._failover_limit, optional=True)
 
-    def _absence_of(self, target: str, at: Seconds, name: str, *, may_pause: bool) -> list[model.AnyStep]:
-        """Return a cut, a pause or both, with ids that begin with ``name``.
-
-        A member that is both paused and cut off wakes up first. It then has not heard of its successor.
-        """
-        rng, lasts = self._rng, self._failover_limit
-        kinds = [kind for kind in self.kinds if kind in ISOLATING]
-        if may_pause and "partition" in kinds:  # behind a one-way cut, the member could hear of its successor
-            kinds = [kind for kind in kinds if kind != "one-way"]
-        elif not may_pause:  # behind a one-way cut, the member still gets the writes of all clients
-            kinds = ["one-way" if "one-way" in kinds else "partition"]
-        (kind,) = rng.choices(kinds, [self.shares[kind] for kind in kinds])
+    def _absence_of(self, target: str, failover: Failover, at: Seconds) -> list[model.AnyStep]:
+        """Return the cut, the pause or both, with which a failover begins."""
         faults: list[model.AnyStep] = []
-        if kind != "pause":
-            cut = self._cut_off(target, at, lasts, one_way=kind == "one-way")
-            faults.append(replace(cut, id=f"{name} cut"))
-        if kind == "pause" or ("pause" in kinds and rng.random() < PAUSE_WITH_CUT_RATE):
-            where: dict[str, Any] = {"node" if self._chaos.nodes else "container": target}
-            faults.append(model.PauseStep(at=at, id=f"{name} pause", lasts=lasts, optional=True, **where))
+        lasts = self._failover_limit
+        for kind in failover.kinds:
+            if kind == "pause":
+                where: dict[str, Any] = {"node" if self._chaos.nodes else "container": target}
+                faults.append(model.PauseStep(at=at, id=kind, lasts=lasts, optional=True, **where))
+            elif kind != "kill":
+                faults.append(replace(self._cut_off(target, at, lasts, one_way=kind == "one-way"), id=kind))
         return faults
-
-    def _random_kill_during(self, faults: list[model.AnyStep]) -> model.AnyStep | None:
-        """Sometimes return a kill during a cut. Its targets must remember what they had promised."""
-        is_paused = any(isinstance(fault, model.PauseStep) for fault in faults)
-        if is_paused or "kill" not in self.kinds or self._rng.random() > KILL_IN_CUT_RATE:
-            return None
-        return self._random_fault_of_kinds(["kill"], faults[0].at + self._rng.uniform(*KILL_AFTER_S))
 
     def _random_partition_step(self, at: Seconds, lasts: Seconds, *, one_way: bool) -> model.AnyStep | None:
         if may_hold_timeline(self._scenario) and self._rng.choice((False, True)):
             return self._cut_off(self._random_aim(), at, lasts, one_way=one_way)
         return super()._random_partition_step(at, lasts, one_way=one_way)
 
-    def _random_aim(self, aim_rate: float = AIM_RATE) -> str:
-        """Return a target. If the user has given no role, it is the busiest sender at ``aim_rate``."""
+    def _random_aim(self) -> str:
+        """Return a target. If the user has given no role, it is mostly the busiest sender."""
         has_role = any(map(is_role, self._targets)) or BUSIEST in self._scenario.watch
-        if has_role or self._rng.random() > aim_rate:
+        if has_role or self._rng.random() > AIM_RATE:
             return self._rng.choice(self._targets)
         return f"{BUSIEST}={','.join(self._rng.sample(self._targets, len(self._targets)))}"
 

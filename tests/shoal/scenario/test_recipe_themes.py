@@ -75,6 +75,13 @@ def test_a_member_that_was_cut_off_returns_into_an_election(entry, wanted):
     assert at_failovers == wanted
 
 
+def test_the_first_failover_both_cuts_and_pauses_the_busiest_member():
+    cut, pause, *_ = filter(model.is_fault, variants(count=2)[1].timeline)
+    assert (type(cut), type(pause), cut.at) == (PartitionStep, model.PauseStep, pause.at)
+    assert cut.containers == (pause.container,)
+    assert pause.container.startswith("busiest=")
+
+
 def test_the_first_sweep_cuts_the_power_of_a_whole_cluster():
     (sweep,) = variants(count=1)
     crashes = [kill.power for kill in kills(sweep) if kill.at > 2 and not kill.point]
