@@ -45,17 +45,17 @@ FAILOVERS = (
     Failover(("partition", "pause")),
     Failover(("partition",)),
     Failover(("pause",)),
+    Failover(("one-way",)),
+    # Behind a one-way cut, a leader still gets the writes of all clients. Its successor would simply replace
+    # those writes, so the endings force an election in which the stale member takes part.
+    Failover(("one-way",), "crash, then return"),
     # The members that are killed during the cut must remember what they had promised.
     Failover(("partition", "kill")),
-    # Behind a one-way cut, a leader still gets the writes of all clients. Its successor would simply replace
-    # those writes, so these endings force an election in which the stale member takes part.
-    Failover(("one-way",), "crash, then return"),
     Failover(("one-way",), "swap"),
     Failover(("one-way",), "return, then crash"),
     Failover(("partition", "pause")),
     Failover(("one-way",), "crash, then return"),
     Failover(("partition",), "swap"),
-    Failover(("one-way",)),
 )
 """A seed goes through these in order."""
 FAILOVER_STRIDE = 4
@@ -106,9 +106,7 @@ class NetworkFaultGenerator(CommonRecipeFaultGenerator):
         rng, ending = self._rng, failover.ending
         faults = self._absence_of(self._random_aim(), failover, at)
         steps = [*self._wait_for_write_step(at), *faults]
-        if "kill" in failover.kinds and (
-            kill := self._random_fault_of_kinds(["kill"], at + rng.uniform(*KILL_AFTER_S))
-        ):
+        if "kill" in failover.kinds and (kill := self._crash_of_all("kill", at + rng.uniform(*KILL_AFTER_S))):
             steps.append(kill)
             at = Seconds(kill.at + model.fault_duration_of(kill))
         steps.append(self._wait_for_failover_after(at))
