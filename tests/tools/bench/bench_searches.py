@@ -74,11 +74,11 @@ def search(version: Version, file: Path, seeds: int, limit_s: float = math.inf) 
 
 @contextmanager
 def known_bug(name: str, symptom: str) -> Iterator[Ways]:
-    """A search that must report the regular expression ``symptom``, and a cause."""
+    """A search that must report the regular expression ``symptom``. The checkout must also name a cause."""
 
     def measure(version: Version) -> float:
         took_s, said = search(version, file, SEARCH_SEEDS)
-        for wanted in symptom, "The cause: ":
+        for wanted in (symptom, "The cause: ") if version == CHECKOUT else (symptom,):
             assert re.search(wanted, said), f'the report lacks "{wanted}"\n{said[-4000:]}'
         return took_s
 
@@ -119,7 +119,8 @@ scenario, with the common recipe, but a seed may play other faults and rates in 
 
 The first row is the mean of {STORE_SEEDS} seeds in the simulator. A search is interrupted after
 {STORE_LIMIT_S} CPU seconds, and its last seed counts as finished, so the release's value is a lower bound.
-The other rows last until a known bug is found in the guest kernel, replayed, and its cause is named. They
+The other rows last until a known bug is found in the guest kernel, replayed, and its cause is named. The
+release's time also counts if it gives up on the cause. These rows
 depend on which seed fails first, which is the same in every round.
 """,
     (
@@ -129,7 +130,7 @@ depend on which seed fails first, which is the same in every round.
             (Row("a seed of a Python store of four programs, with all defaults", "s", most=0.03),),
         ),
         _bug_benchmark("consul", "Consul 1.7.3 cannot start with an empty `node-id`", "node ID", 1 / 4),
-        _bug_benchmark("nats", "a stale read of NATS 2.10.25", r"read \d+ at", 1 / 2),
+        _bug_benchmark("nats", "a stale read of NATS 2.10.25", r"read \d+ for key \d+ at", 1 / 2),
         _bug_benchmark("redis", "Redis refuses its append-only file", "Bad file format", 1 / 3),
     ),
 )
