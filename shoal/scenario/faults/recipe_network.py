@@ -41,9 +41,9 @@ class Failover(NamedTuple):
 
 
 FAILOVERS = (
+    Failover(("partition",)),
     # The member wakes up before the cut ends, and has not heard of its successor.
     Failover(("partition", "pause")),
-    Failover(("partition",)),
     Failover(("pause",)),
     Failover(("one-way",)),
     # Behind a one-way cut, a leader still gets the writes of all clients. Its successor would simply replace

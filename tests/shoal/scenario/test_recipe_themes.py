@@ -75,8 +75,9 @@ def test_a_member_that_was_cut_off_returns_into_an_election(entry, wanted):
     assert at_failovers == wanted
 
 
-def test_the_first_failover_both_cuts_and_pauses_the_busiest_member():
-    cut, pause, *_ = filter(model.is_fault, variants(count=2)[1].timeline)
+def test_the_first_failovers_cut_off_the_busiest_member_and_then_also_pause_it():
+    first, cut, pause, *_ = filter(model.is_fault, variants(count=2)[1].timeline)
+    assert first.containers[0].startswith("busiest=")
     assert (type(cut), type(pause), cut.at) == (PartitionStep, model.PauseStep, pause.at)
     assert cut.containers == (pause.container,)
     assert pause.container.startswith("busiest=")
