@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator, Mapping
+from importlib.util import find_spec
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster.hosts.host import Host
@@ -18,6 +19,7 @@ from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.injections import CLOCK_ADVICE
 from shoal.scenario.schema.programs import all_programs
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
+from shoal.scenario.schema.systems import SYSTEMS
 from shoal.scenario.validation import data_folders
 from shoal.scenario.validation.needs import EngineFeature, unmet_engine_requirements
 from shoal.scenario.worlds.testbed import Unsupported
@@ -38,6 +40,12 @@ def check_scenario_is_playable(scenario: model.Scenario, *, is_guest: bool = Fal
             EngineFeature.CLOCKS: f", except with {simulated} on x86-64. {CLOCK_ADVICE}",
         }
         raise _unplayable_error(missing[0].reason + advice.get(missing[0].feature, f", or use {simulated}"))
+    for spec in scenario.traffic:
+        if spec.system and find_spec(driver := SYSTEMS[spec.system].driver) is None:
+            raise Unsupported(
+                f"the client of {spec.system} needs the Python package {driver}: "
+                'run "make runtime" in the clone of Shoal, or install Shoal again'
+            )
     if not is_guest and data_folders.has_data_folders(scenario):
         try:
             check_fuse_device()

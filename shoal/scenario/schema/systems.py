@@ -17,6 +17,8 @@ class System(NamedTuple):
     login_keys: tuple[str, ...] = ("user", "password")
     has_one_writer: bool = False
     """Whether followers usually refuse writes, instead of forwarding them to the leader."""
+    driver: str = "http"
+    """The Python package that the client imports."""
 
 
 LOGIN_KEYS = ("user", "password", "database")
@@ -25,6 +27,7 @@ _SQL_MODELS = (*_KEY_VALUE_MODELS, "counter", "list-append")
 _SQL_LEVELS = ("serializable", "repeatable-read", "read-committed", "default")
 _MYSQL = System(
     port=3306,
+    driver="pymysql",
     models=_SQL_MODELS,
     consistencies=_SQL_LEVELS,
     images=("mysql", "percona"),
@@ -51,6 +54,7 @@ SYSTEMS = {
     "mariadb": _MYSQL._replace(images=("mariadb",), programs=("mariadbd", "mariadbd-safe")),
     "mongodb": System(
         port=27017,
+        driver="pymongo",
         models=(*_KEY_VALUE_MODELS, "counter"),
         consistencies=("linearizable", "majority", "local", "default"),
         images=("mongo", "mongodb"),
@@ -61,6 +65,7 @@ SYSTEMS = {
     "mysql": _MYSQL,
     "nats": System(
         port=4222,
+        driver="nats",
         models=_KEY_VALUE_MODELS,
         consistencies=("leader",),
         images=("nats",),
@@ -68,6 +73,7 @@ SYSTEMS = {
     ),
     "postgres": System(
         port=5432,
+        driver="pg8000",
         models=_SQL_MODELS,
         consistencies=_SQL_LEVELS,
         images=("postgres", "postgresql", "pgvector", "postgis", "timescaledb"),
@@ -77,6 +83,7 @@ SYSTEMS = {
     ),
     "redis": System(
         port=6379,
+        driver="redis",
         models=(*_KEY_VALUE_MODELS, "counter", "queue", "log"),
         consistencies=("primary", "wait", "save", "local"),
         images=("redis", "valkey"),
@@ -85,6 +92,7 @@ SYSTEMS = {
     ),
     "zookeeper": System(
         port=2181,
+        driver="kazoo",
         models=_KEY_VALUE_MODELS,
         consistencies=("quorum", "sync", "local"),
         images=("zookeeper", "cp-zookeeper"),

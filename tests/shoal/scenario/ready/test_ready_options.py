@@ -8,8 +8,11 @@ import sys
 import pytest
 
 import shoal
+from shoal.cluster.testbed.refusals import check_scenario_is_playable
 from shoal.scenario.files.load import ScenarioError, load, parse
 from shoal.scenario.files.secret_references import with_secret_references
+from shoal.scenario.schema.systems import SYSTEMS
+from shoal.scenario.worlds.testbed import Unsupported
 from shoal.scripting.session import Refused
 
 HEAD = "title: t\ncontainers: {db: {image: redis, on: node-1}}\nlasts: 1s\n"
@@ -65,3 +68,14 @@ def test_check_suggests_a_client_for_each_untested_server(tmp_path):
         "s.yaml: Shoal has a ready client for etcd. To use it, add to traffic (one entry for each cluster): "
         "{system: etcd, model: set, from: [etcd1, etcd2]}"
     ]
+
+
+@pytest.mark.parametrize("system", SYSTEMS)
+def test_a_missing_driver_is_named_before_anything_starts(system, monkeypatch):
+    scenario = parse(
+        f"compose: compose.yaml\nlasts: 1s\ntraffic: [{{system: {system}, model: set, from: db}}]"
+    )
+    check_scenario_is_playable(scenario, is_guest=True)
+    monkeypatch.setitem(sys.modules, SYSTEMS[system].driver, None)
+    with pytest.raises(Unsupported, match=f"{system} needs the Python package .*make runtime"):
+        check_scenario_is_playable(scenario, is_guest=True)
