@@ -73,7 +73,7 @@ def test_check_suggests_a_client_for_each_untested_server(tmp_path):
 @pytest.mark.parametrize("system", SYSTEMS)
 def test_a_missing_driver_is_named_before_anything_starts(system, monkeypatch):
     scenario = parse(
-        f"compose: compose.yaml\nlasts: 1s\ntraffic: [{{system: {system}, model: set, from: db}}]"
+        f"title: t\ncompose: c.yaml\nlasts: 1s\ntraffic: [{{system: {system}, model: set, from: db}}]"
     )
     check_scenario_is_playable(scenario, is_guest=True)
     monkeypatch.setitem(sys.modules, SYSTEMS[system].driver, None)
