@@ -20,6 +20,7 @@ KEYS = (2, 3, 5, 10)
 APPENDS = (2, 4, 8, 32)
 """The choices for `appends`. Small values cause mostly inserts, and large values mostly updates."""
 PAUSES_S = (0.0, 0.02, 0.1)
+"""The choices for `pause`. The longest lets a transaction outlast two others, which some anomalies need."""
 
 
 def with_random_workload_options(

@@ -199,7 +199,7 @@ class WorkloadRunner:
         )
 
     async def _pause_between_statements(self) -> None:
-        if not (self._is_stopping.is_set() or self.pace.skips_pause()):
+        if not self._is_stopping.is_set():
             await self._testbed.sleep_until(
                 self._testbed.now() + self._rng.uniform(0.0, self.spec.pause or 0.0)
             )

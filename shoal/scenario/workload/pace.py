@@ -29,7 +29,6 @@ BURST_SIZE = 3
 """How many clients take part in a burst, on average."""
 SPREADS_S = (0.0, 0.002, 0.02)
 """The choices for how much later than its burst an operation may begin."""
-PAUSE_RATE = 0.25
 SLOWED_S = 4.0
 BACKOFF_S, BACKOFF_S_MAX = 0.5, 3.0
 
@@ -68,14 +67,6 @@ class Pace:
     def first_time(self, number: int, now: float) -> float:
         """Return when the client with this number begins."""
         return now if self.rng else now + self.every_s * number / self.client_count
-
-    def skips_pause(self) -> bool:
-        """Return whether a transaction goes on without its `pause`.
-
-        The transactions of a burst begin together. If all were equally slow, none would outlast two others
-        that follow each other, which some anomalies need.
-        """
-        return self.rng is not None and self.rng.random() > PAUSE_RATE
 
     def after_unknown_outcomes(self, count: int, due: float, now: float) -> float:
         """Postpone the next operation after ``count`` unknown outcomes in a row. Each costs a new client."""
