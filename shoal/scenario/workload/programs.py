@@ -116,6 +116,8 @@ class PersistentClientProcess:
         self._channel: ExecStreams | None = None
         self._replaced: list[ExecStreams] = []
         self._started_at = -math.inf
+        self._start_allowance_s: float = STARTING_S
+        """How much longer the first reply of a process without `echo` may take."""
         self.is_continued = False
         """Whether the next call must go to the same program, as those of a transaction must."""
         self.problem = ""
@@ -139,14 +141,15 @@ class PersistentClientProcess:
         ``ahead`` holds the remaining statements of a transaction, which are pipelined with this statement.
         The later calls of this method for those statements only read their replies.
         """
-        if self._channel is None or (self._channel.has_ended and not self.is_continued):
+        is_first = self._channel is None or (self._channel.has_ended and not self.is_continued)
+        if is_first:
             try:
                 await self._start()
             except CommandNotStarted as error:
                 self._starts.has_failed = True
                 return Outcome(-1, str(error), is_unsent=True)
             self._starts.has_failed = False
-            timeout_s += 0 if self._echo else STARTING_S
+            timeout_s += 0 if self._echo else self._start_allowance_s
         channel = self._channel
         assert channel is not None
         if channel.stdout and not self._echo:
@@ -161,7 +164,21 @@ class PersistentClientProcess:
                 ).encode()
             )
         reply = await self._read_reply(channel, timeout_s)
+        if is_first and self._testbed.has_virtual_time:
+            self._adapt_start_allowance(has_replied=reply is not None)
         return self._abandon_unresponsive_process(channel, timeout_s) if reply is None else Outcome(0, reply)
+
+    def _adapt_start_allowance(self, *, has_replied: bool) -> None:
+        """Allow the next start as long as this start took, or more after a start without a reply.
+
+        On virtual time, no busy machine delays a start. A client that waited the whole STARTING_S for a lost
+        request would miss the seconds after a failover, in which the old leader still answers.
+        """
+        if has_replied:
+            allowance_s = float(round(self._testbed.now() - self._started_at))
+        else:
+            allowance_s = max(1.0, 2 * self._start_allowance_s)
+        self._start_allowance_s = min(STARTING_S, allowance_s)
 
     def discard_after_unclear_reply(self, said: str, *, is_unreadable: bool) -> None:
         """Discard the client process after a reply that shows neither success nor failure.
