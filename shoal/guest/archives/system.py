@@ -171,7 +171,8 @@ def _find_tools() -> dict[str, Path]:
 def _required_packages() -> list[metadata.Distribution]:
     """Return the installed distributions that Shoal requires, directly or indirectly, sorted by name."""
     packages: dict[str, metadata.Distribution] = {}
-    waiting = ["shoal"]
+    # In a clone, the shoal.egg-info of an earlier version can come before the installed metadata.
+    waiting = [name for shoal in metadata.distributions(name="shoal") for name in _requirements_of(shoal)]
     while waiting:
         try:
             package = metadata.distribution(waiting.pop())
@@ -179,9 +180,12 @@ def _required_packages() -> list[metadata.Distribution]:
             continue  # it is for another system, or another Python
         if package.name not in (*packages, *UNUSED_PACKAGES):
             packages[package.name] = package
-            needed = (line for line in package.requires or () if "extra ==" not in line)
-            waiting += [re.split(r"[^\w.-]", line)[0] for line in needed]
-    return [packages[name] for name in sorted(packages) if name != "shoal"]
+            waiting += _requirements_of(package)
+    return [packages[name] for name in sorted(packages)]
+
+
+def _requirements_of(package: metadata.Distribution) -> list[str]:
+    return [re.split(r"[^\w.-]", line)[0] for line in package.requires or () if "extra ==" not in line]
 
 
 def _copy_python_and_tools(
