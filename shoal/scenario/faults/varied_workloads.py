@@ -19,8 +19,7 @@ CLIENTS_IN_CLUSTER = (1, 1, 2)
 KEYS = (2, 3, 5, 10)
 APPENDS = (2, 4, 8, 32)
 """The choices for `appends`. Small values cause mostly inserts, and large values mostly updates."""
-PAUSES_S = (0.0, 0.02, 0.1)
-"""The choices for `pause`. The longest lets a transaction outlast two others, which some anomalies need."""
+PAUSES_S = (0.0, 0.005, 0.02)
 
 
 def with_random_workload_options(

@@ -77,7 +77,7 @@ def test_the_seed_chooses_only_what_the_workload_leaves_open():
     workloads = [variant.traffic[0] for variant in variants(workload=f"{LISTS}, keys: 7")]
     assert {spec.keys for spec in workloads} == {7}
     assert {spec.clients for spec in workloads} == {5, 10, 15}
-    assert {spec.pause for spec in workloads} == {0, 0.02, 0.1}
+    assert {spec.pause for spec in workloads} == {0, 0.005, 0.02}
     assert {variant.traffic[0].clients for variant in variants(f"{MEMBERS}, do: [kill]")} == {None}
 
 
