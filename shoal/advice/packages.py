@@ -139,5 +139,12 @@ def install_command(*packages: str, again: bool = False, system: LinuxDistributi
     return f"{'reinstall' if again else 'install'} {programs} with your distribution's package manager"
 
 
+def python_packages_advice() -> str:
+    """Return a sentence on how to get the Python packages that this version of Shoal needs."""
+    if is_in_image():
+        return install_command(again=True)
+    return 'run "make runtime" in the clone of Shoal, or install Shoal again'
+
+
 def _translate_package_names(packages: tuple[str, ...], names: Mapping[str, str]) -> list[str]:
     return list(dict.fromkeys(names.get(package, package) for package in packages))

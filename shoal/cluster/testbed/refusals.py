@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Iterator, Mapping
 from importlib.util import find_spec
 
+from shoal.advice.packages import python_packages_advice
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster.hosts.host import Host
 from shoal.cluster.record import require_running_cluster
@@ -43,8 +44,7 @@ def check_scenario_is_playable(scenario: model.Scenario, *, is_guest: bool = Fal
     for spec in scenario.traffic:
         if spec.system and find_spec(driver := SYSTEMS[spec.system].driver) is None:
             raise Unsupported(
-                f"the client of {spec.system} needs the Python package {driver}: "
-                'run "make runtime" in the clone of Shoal, or install Shoal again'
+                f"the client of {spec.system} needs the Python package {driver}: {python_packages_advice()}"
             )
     if not is_guest and data_folders.has_data_folders(scenario):
         try:
