@@ -175,7 +175,7 @@ class PersistentClientProcess:
         request would miss the seconds after a failover, in which the old leader still answers.
         """
         if has_replied:
-            allowance_s = float(round(self._testbed.now() - self._started_at))
+            allowance_s = round(self._testbed.now() - self._started_at, 2)
         else:
             allowance_s = max(1.0, 2 * self._start_allowance_s)
         self._start_allowance_s = min(STARTING_S, allowance_s)

@@ -56,7 +56,7 @@ def test_named_rate_is_kept(tmp_path):
     assert len(operations_of(tmp_path, every="50ms")) == pytest.approx(320, abs=4)
 
 
-@pytest.mark.parametrize(("start_s", "waits"), [(0, [2, 2, 3, 4]), (5, [2, 7])])
+@pytest.mark.parametrize(("start_s", "waits"), [(0, [2, 2, 3, 4]), (5.4, [2, 7.4])])
 def test_restarted_client_gets_only_the_time_that_its_start_needs(tmp_path, start_s, waits):
     program = f"""
 import os, sys, time
@@ -69,5 +69,5 @@ for line in sys.stdin:
     traffic = [SET | {"client": ["python", "-c", program], "every": "500ms"}]
     file = scenario_file(tmp_path, traffic=traffic, chaos=[], timeline=[deafen], lasts="25s", settle="1s")
     operations = as_json("sim", file)["workloads"][0]["operations"]
-    lost = [round(call["ended"] - call["began"]) for call in operations if call["outcome"] == "unknown"]
+    lost = [round(call["ended"] - call["began"], 1) for call in operations if call["outcome"] == "unknown"]
     assert lost[: len(waits)] == waits
