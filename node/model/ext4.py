@@ -26,6 +26,8 @@ compares it with a real ext4, which can also do the following:
 - A lost truncate can leave zeros in the rest of the block that it cut. A lost append within a block can leave
   zeros where the model leaves a shorter file.
 
+The exception is O_DIRECT. The model treats such writes as buffered, so it can lose more than a real disk.
+
 Invariants
 ----------
 
