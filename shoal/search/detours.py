@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
-from shoal.node.model.crash_points import DiskCallPattern
+from shoal.node.disk_faults.crash_points import DiskCallPattern
 from shoal.scenario.results.causes import DESTRUCTIVE_KINDS
 from shoal.scenario.results.result import AcceptedFailure, Detour, Result
 from shoal.scenario.schema.model import Scenario

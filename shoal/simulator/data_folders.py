@@ -7,8 +7,8 @@ import random
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
-from shoal.node.model.crash_points import CrashPointChooser, CrashPointSpec, DiskCallPattern
-from shoal.node.model.ext4 import DiskModel
+from shoal.node.disk_faults.crash_points import CrashPointChooser, CrashPointSpec, DiskCallPattern
+from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.scenario.results.fault_effects import list_paths
 from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.worlds.testbed import PowerFailureDataLoss, Unsupported

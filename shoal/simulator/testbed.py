@@ -15,8 +15,8 @@ from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.table import FaultCount
 from shoal.node.containers.output_tap import subscribe_to_container_output
 from shoal.node.datapath.hop import ObservedFrameHop
+from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.errors import Unavailable
-from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.results.result import Line
 from shoal.scenario.schema.model import DiskStep

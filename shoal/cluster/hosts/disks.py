@@ -8,11 +8,11 @@ import time
 from pathlib import Path
 
 from shoal.machine import timeouts
+from shoal.node.disk_faults.crash_points import CrashPointSpec, DiskCallPattern
+from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.edge.keeper.disk import copies, seen_calls, status, sync_relay
 from shoal.node.edge.keeper.disk.crash_files import CrashPointFile
 from shoal.node.edge.keeper.disk.fault_files import DiskFault, DiskFaultInjectionFile
-from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
-from shoal.node.model.ext4 import DiskModel
 
 WRITE_BACK_S = 10.0
 

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 
 from shoal.cluster.hosts.client import HostUnreachable
 from shoal.cluster.hosts.disks import HostDisks
+from shoal.node.disk_faults.crash_points import CrashPointSpec, DiskCallPattern
+from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.edge.keeper.disk import fault_files, status
-from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
-from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.results.fault_effects import counted, list_paths
 from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.validation.data_folders import ADVICE

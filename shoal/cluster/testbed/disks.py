@@ -18,9 +18,9 @@ from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.data_folders import LiveDataFolderFaultInjector
 from shoal.judge.verdict import Verdict
 from shoal.machine import timeouts
+from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.edge.keeper.disk import fault_files
 from shoal.node.errors import Conflict, Unavailable
-from shoal.node.model.ext4 import DiskModel
 from shoal.node.model.mount import DATA_LABEL
 from shoal.scenario.schema.model import DiskStep
 from shoal.scenario.validation.data_folders import ADVICE

@@ -35,10 +35,10 @@ from shoal.judge.verdict import Verdict
 from shoal.machine import timeouts
 from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.table import FaultCount
+from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, TimedOut, Unavailable
 from shoal.node.interfaces import NodeUnreachable
-from shoal.node.model.ext4 import DiskModel
 from shoal.node.model.output_events import Named
 from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.invariants.snapshot import SwarmSnapshot

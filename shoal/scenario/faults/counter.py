@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from shoal.node.chaos.kinds import OWN_PLANES, Plane
 from shoal.node.chaos.table import ENDED_MAX, FaultCount
-from shoal.node.model.crash_points import CrashPointSpec
+from shoal.node.disk_faults.crash_points import CrashPointSpec
 from shoal.scenario.compose.replicas import unaffected_replica_notes
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import Fault, FaultHistory, FaultOnNode

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from shoal.node.chaos.durations import span
+from shoal.node.disk_faults.crash_points import CrashPointSpec
 from shoal.node.errors import Conflict, NodeError
-from shoal.node.model.crash_points import CrashPointSpec
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.record import ROUNDING_S, Fault, FaultHistory

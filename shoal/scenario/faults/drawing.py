@@ -15,7 +15,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from shoal.node.chaos.faults import Direction
-from shoal.node.model.ext4 import DiskModel
+from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import ChaosKind, ScenarioChaos
 from shoal.scenario.schema.fault_steps import FAULT_STEPS, ClockSkewStep, PartitionStep

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections import Counter
 
-from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
+from shoal.node.disk_faults.crash_points import CrashPointSpec, DiskCallPattern
 from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.schema.model import AnyStep, KillStep, WaitStep
 

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from typing import get_args
 
 from shoal.node.chaos.faults import Direction
+from shoal.node.disk_faults.crash_points import MOMENTS, SITES_MAX
 from shoal.node.errors import NodeError
-from shoal.node.model.crash_points import MOMENTS, SITES_MAX
 from shoal.scenario.faults.record import Fault
 from shoal.scenario.models.base import confirmed_writes
 from shoal.scenario.play.run import Run

@@ -10,7 +10,7 @@ import hashlib
 import re
 
 from shoal.judge.verdict import Finding
-from shoal.node.model.crash_points import TEMPORARY_NAME
+from shoal.node.disk_faults.crash_points import TEMPORARY_NAME
 
 OF_A_MEMBER = ("exit", "recovery")
 """The kinds of findings for which it does not matter which replica has failed."""

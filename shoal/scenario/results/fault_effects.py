@@ -12,7 +12,7 @@ from typing import Literal, TypeAlias
 import msgspec
 
 from shoal.judge.values import counted as counted
-from shoal.node.model.crash_points import CrashPointSpec
+from shoal.node.disk_faults.crash_points import CrashPointSpec
 
 LINES_MAX = 40
 """How many faults a summary lists."""

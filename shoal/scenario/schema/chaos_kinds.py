@@ -6,7 +6,7 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
-from shoal.node.model.ext4 import DiskModel
+from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.scenario.schema.values import Seconds, Struct
 
 ChaosKind: TypeAlias = Literal[

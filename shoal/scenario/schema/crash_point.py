@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shoal.node.model.crash_points import Call, When
+from shoal.node.disk_faults.crash_points import Call, When
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, TypeAlias, Union
 
 import msgspec
 
-from shoal.node.model.ext4 import DiskModel
+from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.scenario.schema.background import SETTLE_S, ScenarioSetup, ScenarioTraffic, ScenarioWatch
 from shoal.scenario.schema.chaos_kinds import Pick, ScenarioChaos
 from shoal.scenario.schema.containers import Folders, ScenarioContainer, ScenarioNetwork

@@ -16,9 +16,9 @@ from shoal.machine import timeouts
 from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.table import FaultCount
 from shoal.node.datapath.hop import ObservedFrameHop
+from shoal.node.disk_faults.crash_points import CrashPointSpec, DiskCallPattern
+from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.errors import NodeError, TimedOut
-from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
-from shoal.node.model.ext4 import DiskModel
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.schema.model import DiskStep

@@ -12,7 +12,7 @@ import msgspec
 from msgspec import Meta
 
 from shoal.decoding import prepared
-from shoal.node.model import crash_points
+from shoal.node.disk_faults import crash_points
 
 MESSAGE_BYTES_MAX = 1 << 18
 DATA_BYTES_MAX = 32_768

@@ -21,8 +21,8 @@ from pathlib import Path
 from urllib.parse import quote, unquote
 
 from shoal.linux import syscalls
+from shoal.node.disk_faults.torn_files import FileSizesSinceSync
 from shoal.node.model.mount import MountPoint
-from shoal.node.model.torn_files import FileSizesSinceSync
 from shoal.node.programs.files import DirectoryOrWhiteoutMarker, InMemoryFileSystem
 from shoal.simulator.kernel.durability import UndoneChanges
 from shoal.simulator.kernel.durable_folder import FolderSyncTracker

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from shoal.node.model.crash_points import (
+from shoal.node.disk_faults.crash_points import (
     SITES_MAX,
     Call,
     CrashPointChooser,

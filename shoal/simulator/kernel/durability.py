@@ -1,7 +1,7 @@
 """Decides what is left of a program's unsynced files after a power failure.
 
 It compares two snapshots of the files: as last synced, and as they are now. Which of the differences survive
-is chosen at random, by the rules in node/model/torn_files.py and changed_names.py.
+is chosen at random, by the rules in node/disk_faults/torn_files.py and changed_names.py.
 """
 
 from __future__ import annotations
@@ -10,8 +10,8 @@ import random
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from shoal.node.model.changed_names import UnsyncedDirectoryChanges, describe_changed_names
-from shoal.node.model.torn_files import (
+from shoal.node.disk_faults.changed_names import UnsyncedDirectoryChanges, describe_changed_names
+from shoal.node.disk_faults.torn_files import (
     BLOCK_BYTES,
     FileSizesSinceSync,
     FileVersion,

@@ -11,8 +11,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from shoal.linux import syscalls
-from shoal.node.model.changed_names import UnsyncedDirectoryChanges
-from shoal.node.model.torn_files import UNDO_BYTES_MAX, FileSizesSinceSync
+from shoal.node.disk_faults.changed_names import UnsyncedDirectoryChanges
+from shoal.node.disk_faults.torn_files import UNDO_BYTES_MAX, FileSizesSinceSync
 from shoal.simulator.kernel.durability import (
     ROOT,
     Content,

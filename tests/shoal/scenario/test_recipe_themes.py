@@ -5,7 +5,7 @@ from collections import Counter
 
 import pytest
 
-from shoal.node.model.crash_points import CrashPointChooser, CrashPointSpec, DiskCallPattern
+from shoal.node.disk_faults.crash_points import CrashPointChooser, CrashPointSpec, DiskCallPattern
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.faults.chaos import generate_scenario_for_seed
 from shoal.scenario.faults.recipe import SHARES

@@ -16,8 +16,8 @@ from collections.abc import Callable
 from struct import Struct, pack, unpack_from
 from typing import NamedTuple
 
-from ....model.crash_points import Call
-from ....model.torn_files import BLOCK_BYTES
+from ....disk_faults.crash_points import Call
+from ....disk_faults.torn_files import BLOCK_BYTES
 from .folder import UndoableFolder
 from .inodes import Inode
 

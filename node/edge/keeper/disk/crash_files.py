@@ -24,7 +24,7 @@ from pathlib import Path
 
 from shoal.linux import syscalls
 
-from ....model.crash_points import (
+from ....disk_faults.crash_points import (
     Call,
     CrashPointChooser,
     CrashPointSpec,

@@ -16,8 +16,8 @@ from collections.abc import Iterator
 
 from shoal.linux import syscalls
 
-from ....model.changed_names import UnsyncedDirectoryChanges
-from ....model.torn_files import BLOCK_BYTES, UNDO_BYTES_MAX
+from ....disk_faults.changed_names import UnsyncedDirectoryChanges
+from ....disk_faults.torn_files import BLOCK_BYTES, UNDO_BYTES_MAX
 from .inodes import Inode, VolumeInodeManager, check_empty, set_owner
 from .journal import Ext4JournalEmulator
 from .transaction import ZEROS, Entry

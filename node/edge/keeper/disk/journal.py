@@ -1,4 +1,4 @@
-"""Tracks which unsynced changes of a data folder ext4 would already have stored (node/model/ext4.py).
+"""Tracks which unsynced changes of a data folder ext4 would already have stored (node/disk_faults/ext4.py).
 
 A power failure follows either the "ext4" or the "strict" disk model, and the choice is known only when it
 happens. So this information is always recorded in the undo log.
@@ -11,8 +11,8 @@ import time
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from ....model.ext4 import FileWithUnsyncedChanges, WritebackState
-from ....model.torn_files import BLOCK_BYTES, UNDO_BYTES_MAX, FileVersion
+from ....disk_faults.ext4 import FileWithUnsyncedChanges, WritebackState
+from ....disk_faults.torn_files import BLOCK_BYTES, UNDO_BYTES_MAX, FileVersion
 from . import transaction
 from .transaction import ZEROS, Entry, Owner, Record
 from .undo_log import COMMIT, UndoLog

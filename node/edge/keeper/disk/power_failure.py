@@ -3,8 +3,8 @@
 First the surviving changes are chosen, and the undo log is rewritten without them. Then all changes that
 remain in the log are undone. If that is interrupted, it can be repeated with the same result.
 
-In the "strict" disk model, no file keeps all of its unsynced content; node/model/torn_files.py and
-changed_names.py choose the outcome. For the "ext4" model, node/model/ext4.py does.
+In the "strict" disk model, no file keeps all of its unsynced content; node/disk_faults/torn_files.py and
+changed_names.py choose the outcome. For the "ext4" model, node/disk_faults/ext4.py does.
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ import random
 import stat
 from functools import partial
 
-from ....model import ext4
-from ....model.changed_names import UnsyncedDirectoryChanges
-from ....model.torn_files import (
+from ....disk_faults import ext4
+from ....disk_faults.changed_names import UnsyncedDirectoryChanges
+from ....disk_faults.torn_files import (
     BLOCK_BYTES,
     FileSizesSinceSync,
     FileVersion,

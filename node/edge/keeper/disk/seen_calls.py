@@ -11,7 +11,7 @@ import mmap
 import os
 from pathlib import Path
 
-from ....model.crash_points import SITES_MAX, DiskCallPattern
+from ....disk_faults.crash_points import SITES_MAX, DiskCallPattern
 from .status import DISK
 
 PATTERN_LENGTH_MAX = 1000

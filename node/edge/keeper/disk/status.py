@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from ....model.ext4 import DiskModel
+from ....disk_faults.ext4 import DiskModel
 
 DISK = "disk"
 """The directory beside a volume's files that has its status, its undo log and its trash."""

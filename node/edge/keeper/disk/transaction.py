@@ -11,8 +11,8 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ....model.ext4 import COMMIT_NS
-from ....model.torn_files import BLOCK_BYTES, FileVersion
+from ....disk_faults.ext4 import COMMIT_NS
+from ....disk_faults.torn_files import BLOCK_BYTES, FileVersion
 
 Entry = tuple[int, bytes]
 """A directory entry: (inode of the directory, name)."""

@@ -13,8 +13,8 @@ import time
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from ....model.ext4 import WritebackState
-from ....model.torn_files import BLOCK_BYTES, FileSizesSinceSync
+from ....disk_faults.ext4 import WritebackState
+from ....disk_faults.torn_files import BLOCK_BYTES, FileSizesSinceSync
 from .transaction import OWNER_FIELDS, ZEROS, Entry, Owner, Record, Transaction
 
 GARBAGE_BYTES_MAX = 4 << 20

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 
-from ....model.changed_names import describe_changed_names
+from ....disk_faults.changed_names import describe_changed_names
 from .inodes import Inode, VolumeInodeManager
 from .undo_log import UndoLog
 

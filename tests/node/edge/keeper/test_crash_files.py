@@ -6,9 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from shoal.node.disk_faults.crash_points import CrashPointSpec, DiskCallPattern
 from shoal.node.edge.keeper.disk import crash_files, fault_files, seen_calls, status
 from shoal.node.edge.keeper.disk.fault_files import FAULTS, DiskFaultReader
-from shoal.node.model.crash_points import CrashPointSpec, DiskCallPattern
 
 THREAD = 7
 

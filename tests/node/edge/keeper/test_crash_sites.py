@@ -7,7 +7,7 @@ from collections import Counter
 
 import pytest
 
-from shoal.node.model.crash_points import (
+from shoal.node.disk_faults.crash_points import (
     Call,
     CrashPointChooser,
     CrashPointSpec,

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.edge.keeper.disk import folder, power_failure, status
-from shoal.node.model.ext4 import DiskModel
 from tests.node.edge.keeper.test_undo_log import Disk, Killed, Model, Power, call, look
 
 OLD = "create a, write a old, sync a"

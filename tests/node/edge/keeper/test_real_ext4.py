@@ -19,8 +19,8 @@ from pathlib import Path
 
 import pytest
 
+from shoal.node.disk_faults.torn_files import BLOCK_BYTES
 from shoal.node.edge.keeper.disk import folder
-from shoal.node.model.torn_files import BLOCK_BYTES
 from tests.node.edge.keeper.test_ext4 import play
 from tests.node.edge.keeper.test_undo_log import Disk
 

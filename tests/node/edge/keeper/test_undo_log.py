@@ -18,8 +18,8 @@ from pathlib import Path
 import pytest
 
 from shoal.linux import syscalls
+from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.edge.keeper.disk import folder, inodes, power_failure, status, undo_log
-from shoal.node.model.ext4 import DiskModel
 
 NAMES = (b"a", b"b", b"c")
 SECTOR = 512

@@ -4,8 +4,8 @@ import random
 
 import pytest
 
-from shoal.node.model import crash_points
-from shoal.node.model.crash_points import CrashPointChooser, CrashPointSpec, DiskCallPattern
+from shoal.node.disk_faults import crash_points
+from shoal.node.disk_faults.crash_points import CrashPointChooser, CrashPointSpec, DiskCallPattern
 
 FILES = ["/d/log.1", "/d/log.2", "/d/log.3", "/d/a", "/d/b", "/d/[a]"]
 

@@ -1,0 +1,1 @@
+"""Decides where a program crashes, and what a power failure leaves of its files. All engines use it."""
