@@ -8,6 +8,7 @@ import { trafficTables } from "./traffic.js";
 
 const OPEN_MAX = 5, LANES_OPEN_MAX = 9, LISTED_MAX = 1000, FAULT_ROWS_MAX = 4, DETAILS_OPEN_MAX = 120;
 const HEIGHT = 190, MINOR_HEIGHT = 70;
+const ROOM_AFTER_ACTION = 1.15; // so that the last state of each row has room for its name
 
 const seconds = (at) => `${at.toFixed(1).replace("-0.0", "0.0")}\u00a0s`;
 const during = (from, until) => `${seconds(from).slice(0, -2)} to ${seconds(until)}`;
@@ -30,14 +31,61 @@ function icon(mark) {
   return html`<svg class="mark" viewBox="-7 -7 14 14" aria-hidden="true" style="${isFilled ? "fill" : "stroke"}: var(${color}); stroke-width: ${lineWidth}"><path d=${path}></path></svg>`;
 }
 
+/** Returns when the last operation, fault or change of state has happened. The final reads can go on for much longer. */
+function endOfAction({ plots, faults }, lanes) {
+  const major = plots.filter((plot) => !plot.is_minor);
+  if (!major.length) return Infinity;
+  return [
+    major.flatMap((plot) => plot.points.map(([began, latency]) => began + (latency ?? 0))),
+    major.flatMap((plot) => (plot.silences ?? []).map(([, until]) => until)),
+    faults.map((fault) => fault.until),
+    Object.values(lanes).flatMap((changes) => changes.map(([at]) => at)),
+  ].flat().reduce((latest, at) => Math.max(latest, at), 0.001);
+}
+
+/** Places bars and the bands of the faults on a span of time. */
+class TimeAxis {
+  constructor(begin, end, faults) {
+    const margin = (end - begin) / 100, part = (at) => (Math.min(end, Math.max(begin, at)) - begin + margin) / (end - begin + 2 * margin);
+    Object.assign(this, { begin, end, faults, part });
+  }
+
+  place(from, until) {
+    return `left: ${100 * this.part(from)}%; width: ${100 * (this.part(until) - this.part(from))}%`;
+  }
+
+  bar(from, until, look, sign, text) {
+    return wholeBar(look, this.place(from, until), sign, text);
+  }
+
+  bands() {
+    return this.faults.slice(0, LISTED_MAX).map(({ from, until }) => html`<i class="band" style=${this.place(from, until)}></i>`);
+  }
+
+  row(name, bars) {
+    return html`<span class="soft">${name}</span><div class="track">${this.bands()}${bars}</div>`;
+  }
+
+  ticks() {
+    const rough = (this.end - this.begin) / 9, power = 10 ** Math.floor(Math.log10(rough)), step = power * [1, 2, 5, 10].find((factor) => factor * power >= rough), ticks = [];
+    for (let n = Math.ceil(this.begin / step); this.part(n * step) < 0.97; n += 1) ticks.push(n);
+    return html`<span></span><div class="axis soft" aria-hidden="true">${ticks.map((n) =>
+      html`<span class=${n % 2 ? "odd" : ""} style="left: ${100 * this.part(n * step)}%">${Number((n * step).toPrecision(6))} s</span>`)}</div>`;
+  }
+}
+
 export class SystemView {
   constructor(page) {
     const { system, result, lanes } = page.about.run;
     let begin = 0, end = Math.max(result.lasted_s, 0.001);
     for (const { points } of system.plots) for (const [at] of points) [begin, end] = [Math.min(begin, at), Math.max(end, at)];
-    const margin = (end - begin) / 100, part = (at) => (Math.min(end, Math.max(begin, at)) - begin + margin) / (end - begin + 2 * margin);
-    const plots = system.plots.map((plot) => ({ ...plot, latency: new Latency(plot.points, part, plot.is_minor ? MINOR_HEIGHT : HEIGHT) }));
-    Object.assign(this, { system, result, lanes, begin, end, part, plots });
+    const wholeRun = new TimeAxis(begin, end, system.faults);
+    const action = new TimeAxis(begin, Math.min(end, ROOM_AFTER_ACTION * endOfAction(system, lanes)), system.faults);
+    const plots = system.plots.map((plot) => {
+      const [axis, height] = plot.is_minor ? [wholeRun, MINOR_HEIGHT] : [action, HEIGHT];
+      return { ...plot, axis, latency: new Latency(plot.points, axis.part, height) };
+    });
+    Object.assign(this, { system, result, lanes, end, axis: action, plots });
     this.content = html`<section class="box system" aria-label="Your system">
       ${page.about.run.about ? html`<p class="about">${prose(page.about.run.about)}</p>` : nothing}
       ${list(counted(system.notes.length, "note"), system.notes, prose)} ${trafficTables(page.about.run.traffic)}
@@ -50,33 +98,10 @@ export class SystemView {
     for (const canvas of document.querySelectorAll(".system canvas")) canvas.latency.draw(canvas);
   }
 
-  #place(from, until) {
-    return `left: ${100 * this.part(from)}%; width: ${100 * (this.part(until) - this.part(from))}%`;
-  }
-
-  #bar(from, until, look, sign, text) {
-    return wholeBar(look, this.#place(from, until), sign, text);
-  }
-
-  #bands() {
-    return this.system.faults.slice(0, LISTED_MAX).map(({ from, until }) => html`<i class="band" style=${this.#place(from, until)}></i>`);
-  }
-
-  #row(name, bars) {
-    return html`<span class="soft">${name}</span><div class="track">${this.#bands()}${bars}</div>`;
-  }
-
-  #axis() {
-    const rough = (this.end - this.begin) / 9, power = 10 ** Math.floor(Math.log10(rough)), step = power * [1, 2, 5, 10].find((factor) => factor * power >= rough), ticks = [];
-    for (let n = Math.ceil(this.begin / step); this.part(n * step) < 0.97; n += 1) ticks.push(n);
-    return html`<span></span><div class="axis soft" aria-hidden="true">${ticks.map((n) =>
-      html`<span class=${n % 2 ? "odd" : ""} style="left: ${100 * this.part(n * step)}%">${Number((n * step).toPrecision(6))} s</span>`)}</div>`;
-  }
-
   #faults() {
     const faults = this.system.faults.map((fault, n) => ({ ...fault, number: n + 1 }));
     if (!faults.length) return html`<h2>Faults</h2><p class="soft">No fault was done.</p>`;
-    const row = (bars) => html`<span></span><div class="track">${bars.map((fault) => this.#bar(fault.from, fault.until, "fault", fault.number, fault.text))}</div>`;
+    const row = (bars) => html`<span></span><div class="track">${bars.map((fault) => this.axis.bar(fault.from, fault.until, "fault", fault.number, fault.text))}</div>`;
     return html`<h2>Faults</h2>
       ${list(counted(faults.length, "fault"), faults, (fault) => html`<b class="number">${fault.number}</b> ${during(fault.from, fault.until)}: ${fault.text}${fault.notes.map((note) => prose(`; ${note}`))}
         ${list("What it did", fault.details, prose, fault.details.join().length > DETAILS_OPEN_MAX)}`)}
@@ -84,7 +109,7 @@ export class SystemView {
       <div class="chart">${packed(faults.slice(0, LISTED_MAX), FAULT_ROWS_MAX).map(row)}</div>`;
   }
 
-  #plot({ title, noun, points, silences, latency, is_minor: isMinor }) {
+  #plot({ title, noun, points, silences, axis, latency, is_minor: isMinor }) {
     const { groups, height, hidden } = latency, marks = [...groups.keys()], of = (mark) => groups.get(mark) ?? [];
     const good = noun === "write" ? "confirmed" : "succeeded", hasAlarm = marks.some((mark) => MARKS[mark].isAlarm);
     const words = (mark) => (mark === "wrong" && this.system.anomalies.length ? "in the examples above" : MARKS[mark].words);
@@ -108,12 +133,12 @@ export class SystemView {
       <div class="chart">
         <div class="scale soft" aria-hidden="true">${latency.ticks.map(([y, text]) => html`<span style="top: ${y}px">${text}</span>`)}
           ${marks.map((mark, n) => html`<span style="top: ${height + STRIP * (n + 0.5) + 2}px">${mark === "wrong" ? "conflict" : mark}</span>`)}</div>
-        <div class="area">${this.#bands()}<canvas role="img" aria-label="The latency of ${counted(points.length - of("doubled").length, noun)} over time, on a log scale: ${order.map(count).join(", ")}"
+        <div class="area">${axis.bands()}<canvas role="img" aria-label="The latency of ${counted(points.length - of("doubled").length, noun)} over time, on a log scale: ${order.map(count).join(", ")}"
           style="height: ${height + STRIP * marks.length + 3}px" .latency=${latency} @pointermove=${point} @pointerdown=${point}
           @pointerleave=${({ target, pointerType }) => pointerType === "mouse" && (target.nextElementSibling.hidden = true)}></canvas><p class="tip" hidden></p></div>
-        ${outages.length ? this.#row(`no ${noun}`, outages.map((outage) => this.#bar(outage[0], outage[1], "no", "∅", gap(outage)))) : nothing}
-        ${slow.length ? this.#row("slow", slow.map((silence) => this.#bar(silence[0], silence[1], "unseen", "…", gap(silence)))) : nothing}
-        ${this.#axis()}</div>
+        ${outages.length ? axis.row(`no ${noun}`, outages.map((outage) => axis.bar(outage[0], outage[1], "no", "∅", gap(outage)))) : nothing}
+        ${slow.length ? axis.row("slow", slow.map((silence) => axis.bar(silence[0], silence[1], "unseen", "…", gap(silence)))) : nothing}
+        ${axis.ticks()}</div>
       <div class="below">${list(`${counted(outages.length, "time")} without a successful ${noun}`, outages, (outage) => html`<b class="bad">∅</b> ${during(...outage)}: ${gap(outage)}`, outages.length > 2)}
         ${list(counted(slow.length, "slow answer"), slow, (silence) => `${during(...silence)}: ${gap(silence)}`, true)}
         ${list(counted(of("lost").length, "lost write"), of("lost"), pointText, true)}
@@ -127,12 +152,12 @@ export class SystemView {
     const lanes = Object.entries(this.lanes).filter(([name]) => !quiet.has(name)).sort(([a], [b]) => a.localeCompare(b, "en", { numeric: true }));
     const spans = (changes) => changes.map(([from, ok, text], n) => ({ from, until: changes[n + 1]?.[0] ?? this.end, ok, text: withoutIds(text) }));
     const state = ({ from, until, ok, text }) =>
-      this.#bar(from, until, ...(ok === null ? ["unseen", "…"] : !ok ? ["no", "✕"] : this.system.leaders.includes(text.toLowerCase()) ? ["leads", "★"] : ["follows", ""]), text);
+      this.axis.bar(from, until, ...(ok === null ? ["unseen", "…"] : !ok ? ["no", "✕"] : this.system.leaders.includes(text.toLowerCase()) ? ["leads", "★"] : ["follows", ""]), text);
     const rivalry = (name) => rivals.filter((overlap) => overlap.containers.some((container) => name === `${overlap.watch} in ${container}`))
-      .map((overlap) => html`<i class="rival" style=${this.#place(overlap.began, overlap.ended)}></i>`);
-    const chart = (some, more) => html`<div class="chart">${some.map(([name, changes]) => this.#row(name, [spans(changes).map(state), rivalry(name)]))}${more}${this.#axis()}</div>`;
+      .map((overlap) => html`<i class="rival" style=${this.axis.place(overlap.began, overlap.ended)}></i>`);
+    const chart = (some, more) => html`<div class="chart">${some.map(([name, changes]) => this.axis.row(name, [spans(changes).map(state), rivalry(name)]))}${more}${this.axis.ticks()}</div>`;
     const both = (overlap) => `${listed(overlap.containers)} both had ${overlap.watch}=${overlap.value}`;
-    const leaders = rivals.length ? this.#row("two leaders", rivals.map((overlap) => this.#bar(overlap.began, overlap.ended, "no", "★★", listed(overlap.containers)))) : nothing;
+    const leaders = rivals.length ? this.axis.row("two leaders", rivals.map((overlap) => this.axis.bar(overlap.began, overlap.ended, "no", "★★", listed(overlap.containers)))) : nothing;
     const changes = lanes.flatMap(([name, its]) => spans(its).map((span) => `${name}, ${during(span.from, span.until)}: ${span.text}`)), rest = lanes.slice(LANES_OPEN_MAX);
     if (!lanes.length && !quiet.size) return nothing;
     return html`<div class="plot" role="group" aria-label="Roles and states"><h2>Roles and states</h2>
