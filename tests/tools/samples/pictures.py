@@ -23,7 +23,9 @@ docker run -d --name client --network app alpine ping -i 0.2 db
 eval "$(shoal env node-3)"
 docker run -d --name probe --network app alpine ping -i 0.3 db"""
 SENTINEL = "shoal play examples/gallery/sentinel/master-cut-off.yaml --report run.html || test $? = 1"
+SHOP = "cd examples/buggy-shop; shoal try compose.yaml --report try.html -- pytest tests/ || test $? = 1"
 PICTURES = {
+    FOLDER / "finding.png": Script((SHOP, f"{SCREENSHOT} finding")),
     FOLDER / "page.png": Script((CLUSTER, f"{SCREENSHOT} page")),
     FOLDER / "report.png": Script((SENTINEL, f"{SCREENSHOT} report"), images=("redis:7",)),
 }

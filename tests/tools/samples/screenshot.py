@@ -23,7 +23,8 @@ def live_page() -> None:
         page.get_by_role("button", name=re.compile(r"^app\b")).first.click()
         page.wait_for_timeout(TRAFFIC_MS)
         subprocess.run(
-            ["shoal", "chaos", "partition", "node-3", "--plane", "data", "--for", "1m"], check=True
+            ["shoal", "chaos", "partition", "node-3", "--plane", "data", "--plane", "cable", "--for", "1m"],
+            check=True,
         )
         expect(headline(page)).to_contain_text("node-3")
         page.wait_for_timeout(TRAFFIC_MS)
@@ -40,5 +41,14 @@ def report() -> None:
         page.screenshot(path=FOLDER / "report.png", clip=shown)
 
 
+def finding() -> None:
+    with opened(Path("try.html").resolve().as_uri()) as page:
+        page.set_viewport_size({"width": REPORT_WIDTH, "height": 3000})
+        shown = page.locator("details.evidence").filter(has_text="when the reply is lost").first
+        box, calls = shown.bounding_box(), shown.locator(".compared").bounding_box()
+        box["height"] = calls["y"] + calls["height"] - box["y"]
+        page.screenshot(path=FOLDER / "finding.png", clip=box)
+
+
 if __name__ == "__main__":
-    {"page": live_page, "report": report}[sys.argv[1]]()
+    {"page": live_page, "report": report, "finding": finding}[sys.argv[1]]()
