@@ -26,10 +26,10 @@ from ..datapath.switchboard import Switchboard
 from ..interfaces import Clock, Timer
 from ..model.container import ContainerRecord
 from ..wire.super_frame import segment_count
-from .call_kinds import CallFault
 from .calls.tracker import CallTracker
 from .connections import PacketConntrackState
 from .delay_line import DelayedCallbackQueue
+from .effects import DELIVER, CombinedFaultEffect
 from .faults import Direction, Fault, IpProtocol, Scope, TrafficAttributes
 from .frame_attributes import (
     FrameEndFinder,
@@ -37,8 +37,9 @@ from .frame_attributes import (
     is_container_address_announcement,
     read_addresses_and_ports,
 )
-from .impairments import DELIVER, CombinedFaultEffect
-from .kinds import ClockSkew, Mode, Plane
+from .impairments.agent import ClockSkew
+from .impairments.calls import CallFault
+from .kinds import Mode, Plane
 from .places import NO_PLACE, ContainerLocation, ContainerLocator, container_selector_names, namespace_owner
 from .refusals import build_reset_for_receiver, is_reset_or_icmp_error, refusal
 from .runs import TreatedParts

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from typing import TypeVar
 
 from ..interfaces import Clock, ControlRpcHandler, ControlRpcTransport, NodeCutOff, NodeUnreachable
+from .applier import FaultApplier
 from .faults import GOSSIP_PORT, SWARM_PORT, Direction, IpProtocol, TrafficAttributes
-from .impairments import FaultApplier
-from .kinds import Flows, Loss, Mode, Partition, Plane
+from .kinds import Mode, Plane
 from .table import FaultTable
 
 Answer = TypeVar("Answer")
@@ -90,7 +90,7 @@ class FaultyControlChannel:
             return
         if treatment.mode is not Mode.REJECT:
             await self._clock.sleep(max(0.0, deadline - now))
-        raise NodeUnreachable(f"{peer or 'the node'} cannot be reached: a fault cuts it off")
+        raise NodeUnreachable(f"{peer or 'the host'} cannot be reached: a fault cuts it off")
 
 
 class FaultyControlHandler:
@@ -144,11 +144,8 @@ def faults_that_cut_off(table: FaultTable, peer: str, now: float) -> Iterator[Fa
     for direction in (Direction.OUTGOING, Direction.INCOMING):
         traffic = _control_rpc_attributes(table, direction, peer, GOSSIP_PORT)
         for active in table.faults_matching_traffic(traffic, now):
-            match active.fault.kind:
-                case Partition(flows=Flows.ALL) if active.next_blocking_time(now) <= now:
-                    yield active
-                case Loss(rate=1):
-                    yield active
+            if active.fault.kind.stops_all_traffic(active.fault.start, now):
+                yield active
 
 
 def _refuse_if_cut_off(table: FaultTable, peer: str, now: float) -> None:

@@ -14,8 +14,8 @@ from ..model.address import format_ip
 from ..model.failpoint import OPEN, PacketFaultEffect
 from ..wire.ipv4 import Packet
 from .connections import PacketConntrackState
+from .effects import CombinedFaultEffect
 from .faults import Direction, TrafficAttributes
-from .impairments import CombinedFaultEffect
 from .kinds import Mode, Plane
 from .table import FaultTable
 

@@ -28,11 +28,11 @@ from ..datapath.switchboard import Switchboard
 from ..interfaces import Channel, Clock, Timer
 from ..stack.balancing_sandbox import INTERFACE, LoadBalancerSandbox
 from ..stack.translation.balancer import TrackedConnection
+from .applier import FaultApplier
 from .connections import ConnectionTracker, FlowId
 from .container_ports import ContainerFaultInterceptor
 from .faults import Direction, IpProtocol, TrafficAttributes, is_plain_loss
-from .impairments import FaultApplier
-from .kinds import Loss, Plane
+from .kinds import Plane
 from .table import FaultTable
 from .underlay import NodeAndNetworkNameLookup
 
@@ -281,7 +281,7 @@ class FastPathPolicy:
 
 def _plain_losses(faults: Sequence[FaultApplier]) -> tuple[tuple[int, float], ...]:
     return tuple(
-        (impairment.number, kind.rate)
-        for impairment in faults
-        if isinstance(kind := impairment.fault.kind, Loss) and is_plain_loss(kind, impairment.fault.scope)
+        (active.number, active.fault.kind.fast_path_loss_rate)
+        for active in faults
+        if is_plain_loss(active.fault.kind, active.fault.scope)
     )

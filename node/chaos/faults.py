@@ -1,4 +1,4 @@
-"""Describes a fault: what it does (kinds.py), to which traffic, and until when."""
+"""Describes a fault: what it does (impairments/), to which traffic, and until when."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import msgspec
 
 from ..errors import InvalidParameter
 from .connections import PacketConntrackState
-from .kinds import BETWEEN_NODES, Kind, Loss, Plane, needs_connection_tracking
+from .kinds import BETWEEN_NODES, Kind, Plane
 
 FAULT_S_MAX = 3600.0
 """The longest duration, so that a forgotten fault ends within an hour."""
@@ -109,11 +109,11 @@ class Scope:
 
     def __post_init__(self) -> None:
         if (nodes := max(len(self.peers), len(self.hosts))) > PEERS_MAX:
-            raise InvalidParameter(f"a fault names at most {PEERS_MAX} nodes, not {nodes}")
+            raise InvalidParameter(f"a fault names at most {PEERS_MAX} hosts, not {nodes}")
         if len(self.networks) > NETWORKS_MAX:
             raise InvalidParameter(f"a fault names at most {NETWORKS_MAX} networks, not {len(self.networks)}")
         if "" in (*self.peers, *self.hosts):
-            raise InvalidParameter("a fault names a node without a name")
+            raise InvalidParameter("a fault names a host without a name")
         if not self.planes:
             raise InvalidParameter(f"a fault needs a plane: {', '.join(Plane)}")
         if self.selects_packets or self.hosts:
@@ -134,7 +134,7 @@ class Scope:
                 "(control, cable): for the packets of containers, leave out the planes"
             )
         if names_containers and IpProtocol.ESP in self.protocols:
-            raise InvalidParameter("esp is between hosts: name nodes or networks, not containers")
+            raise InvalidParameter("esp is between hosts: name hosts or networks, not containers")
         if max(len(self.containers), len(self.to)) > CONTAINERS_MAX:
             raise InvalidParameter(f"a fault names at most {CONTAINERS_MAX} containers")
         if len(self.ports) > PORTS_MAX:
@@ -237,7 +237,7 @@ class FaultInjectionRequest:
                 f"it applies to {', '.join(self.kind.planes)}"
             )
         is_tcp = self.scope.protocols == (IpProtocol.TCP,)
-        if Plane.CONTAINERS in self.scope.planes and needs_connection_tracking(self.kind) and not is_tcp:
+        if Plane.CONTAINERS in self.scope.planes and self.kind.needs_connection_tracking and not is_tcp:
             raise InvalidParameter(
                 "a partition of containers tracks only TCP: add the protocol tcp, or leave out the flows"
             )
@@ -276,7 +276,7 @@ def is_plain_loss(kind: Kind, scope: Scope) -> bool:
     The kernel's fast path can apply such a fault by itself.
     """
     is_of_hosts = Plane.CONTAINERS not in scope.planes and not scope.selects_packets
-    return isinstance(kind, Loss) and kind.burst == 1 and is_of_hosts
+    return kind.fast_path_loss_rate > 0 and is_of_hosts
 
 
 def peers_cut_off_from(node: str, groups: Sequence[Sequence[str]]) -> tuple[str, ...]:
@@ -288,10 +288,10 @@ def peers_cut_off_from(node: str, groups: Sequence[Sequence[str]]) -> tuple[str,
     names = [name for group in groups for name in group]
     twice = next((name for name, times in Counter(names).items() if times > 1), None)
     if twice is not None:
-        raise InvalidParameter(f"node {twice} is in more than one group, or twice in one")
+        raise InvalidParameter(f"host {twice} is in more than one group, or twice in one")
     if node not in names:
-        raise InvalidParameter(f"node {node} is in none of the groups: there is nothing to cut it from")
+        raise InvalidParameter(f"host {node} is in none of the groups: there is nothing to cut it from")
     others = sorted(name for group in groups if node not in group for name in group)
     if not others:
-        raise InvalidParameter(f"node {node} has all others in its own group: name a second group")
+        raise InvalidParameter(f"host {node} has all others in its own group: name a second group")
     return tuple(others)

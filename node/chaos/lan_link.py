@@ -17,8 +17,8 @@ from ..tasks import start_task
 from ..wire.super_frame import SuperFrame
 from .connections import PacketConntrackState
 from .delay_line import DelayedCallbackQueue
+from .effects import CombinedFaultEffect
 from .faults import Direction, TrafficAttributes
-from .impairments import CombinedFaultEffect
 from .kinds import Plane
 from .table import FaultTable
 from .underlay import HELD_MAX

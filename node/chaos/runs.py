@@ -1,4 +1,4 @@
-"""Applies faults to each TCP segment of a super-frame, while splitting the frame as little as possible.
+"""Applies faults to a packet, or to each TCP segment of a super-frame, which it splits as little as possible.
 
 Consecutive segments that the faults affect in the same way form a "run", which stays one frame. For example,
 if segment 4 of ten is lost, segments 0-3 and 5-9 travel on as two frames.
@@ -10,51 +10,98 @@ import random
 from collections.abc import Sequence
 
 from ..wire.super_frame import SuperFrame
+from .applier import FaultApplier
+from .effects import DELIVER, CombinedFaultEffect
 from .faults import TrafficAttributes
-from .impairments import (
-    DELIVER,
-    CombinedFaultEffect,
-    FaultApplier,
-    TcpSegmentRange,
-    apply_faults_in_order,
-)
+from .impairments.packet_fault import Harm, Packet, PacketFault, SelectiveFault, TcpSegmentRange
+from .kinds import OWN_PLANES, Mode
 
+Applying = Sequence[tuple[FaultApplier, TrafficAttributes]]
+"""The faults whose scope covers some traffic, each with the attributes by which it does."""
 TreatedParts = list[tuple[bytes, CombinedFaultEffect]]
 """The parts of a frame in their order, each with what happens to it."""
 
 
+def apply_faults_to_packet(
+    applying: Applying, now: float, rng: random.Random, *, can_wait: bool = True
+) -> CombinedFaultEffect:
+    """Return the combined effect of faults on one packet, call or store operation; update their counters."""
+    if not applying:
+        return DELIVER
+    return _combine_effects(_in_order(applying, now, rng), None, can_wait=can_wait)
+
+
 def apply_faults_to_super_frame(
-    applying: Sequence[tuple[FaultApplier, TrafficAttributes]],
-    frame: SuperFrame,
-    now: float,
-    rng: random.Random,
+    applying: Applying, frame: SuperFrame, now: float, rng: random.Random
 ) -> TreatedParts:
     """Apply faults to the TCP segments of a super-frame; return (part of the frame, effects) pairs.
 
-    The frame is split only where neighbouring segments are affected differently. ``applying`` pairs each
-    fault with the frame's traffic attributes, whose ``bytes`` must be the length of the unsplit frame.
+    In ``applying``, the ``bytes`` of the traffic must be the length of the unsplit frame.
     """
     if not applying:
         return [(frame, DELIVER)]
     size, payload = frame.layout.segment, frame.layout.payload
     headers = applying[0][1].bytes - payload
+    faults = _in_order(applying, now, rng)
     hit: dict[int, list[FaultApplier]] = {}
-    per_segment = [(active, traffic) for active, traffic in applying if active.tells_segments_apart]
-    for active, traffic in per_segment:
-        for number in active.choose_affected_segments(traffic, frame.segments, rng):
-            hit.setdefault(number, []).append(active)
+    for kind, packet in faults:
+        if isinstance(kind, SelectiveFault):
+            for number in range(frame.segments):
+                if kind.selects(packet):
+                    hit.setdefault(number, []).append(packet.active)
     treated, first = [], 0
     while first < frame.segments:
         count = 1
         if first not in hit:
             count = min(hit, default=frame.segments) - first
-            for active, traffic in per_segment:
-                count = active.count_segments_with_same_effect(traffic, count, headers + size, now)
+            for kind, packet in faults:
+                count = kind.count_alike_segments(packet, count, headers + size)
         carried = min(count * size, payload - first * size)
         run = TcpSegmentRange(
             count, headers + min(size, carried), count * headers + carried, hit.pop(first, ())
         )
         part = frame if count == frame.segments else frame.slice_segments(first, count)
-        treated.append((part, apply_faults_in_order(applying, now, rng, run=run)))
+        treated.append((part, _combine_effects(faults, run)))
         first += count
     return treated
+
+
+def _in_order(applying: Applying, now: float, rng: random.Random) -> list[tuple[PacketFault, Packet]]:
+    """Return the faults that act on packets, by their stage. Calls, watches and clocks apply their own."""
+    faults = []
+    for active, traffic in applying:
+        if isinstance(kind := active.fault.kind, PacketFault):
+            faults.append((kind, Packet(active, traffic, now, rng)))
+    if len(faults) > 1:
+        faults.sort(key=lambda fault: fault[0].stage)
+    return faults
+
+
+def _combine_effects(
+    faults: Sequence[tuple[PacketFault, Packet]], run: TcpSegmentRange | None, *, can_wait: bool = True
+) -> CombinedFaultEffect:
+    if not faults:
+        return DELIVER
+    effect, changing = DELIVER, []
+    is_own = faults[0][1].traffic.plane in OWN_PLANES
+    packets = run.segments if run else 1
+    for kind, packet in faults:
+        active = packet.active
+        counts = can_wait or kind.harm is not Harm.DELAYS
+        if counts:
+            active.matched += packets
+            active.own_matched += is_own
+        if effect.mode is Mode.DROP:
+            continue
+        packet.run = run
+        before, effect = effect, kind.apply(effect, packet)
+        if effect.mode is not before.mode:
+            changing = [active]  # the other faults' effects on a lost packet do not count as hits
+        elif counts and effect is not before and effect.mode is None:
+            changing.append(active)
+    for active in changing:
+        active.hits += packets
+        active.own_hits += is_own
+    if effect.mode is None:
+        return effect
+    return CombinedFaultEffect(effect.mode, resets_receiver=effect.resets_receiver)

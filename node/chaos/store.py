@@ -22,12 +22,13 @@ from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
 from ..interfaces import Clock, Timer
 from .changes import wait_for_fault_change
 from .faults import Direction, TrafficAttributes
-from .kinds import Plane, StalledWatch
+from .impairments.agent import StalledWatch
+from .kinds import Plane
 from .table import FaultTable
 
 CHANGES = ("commit", "grant", "revoke")
 """The mutating operations: if the response is lost, the outcome is unknown."""
-CUT_OFF = "a fault cuts this node off from the store"
+CUT_OFF = "a fault cuts this host off from the store"
 
 
 class FaultyStore(StoreWrapper):
@@ -80,7 +81,7 @@ class FaultyStore(StoreWrapper):
             await self._clock.sleep(treatment.delay_s)
 
     def _break_watches(self) -> None:
-        """Break all open store watches if a partition currently cuts this node off from the store.
+        """Break all open store watches if a partition currently cuts this host off from the store.
 
         If a flapping partition will do so later, schedule another check for that time.
         """
@@ -88,10 +89,8 @@ class FaultyStore(StoreWrapper):
         if self._next is not None:
             self._next.cancel()
             self._next = None
-        cuts = self._table.partitions_blocking_plane(Plane.STORE, now)
-        cut_at = min((cut.next_blocking_time(now) for cut in cuts), default=math.inf)
-        if cut_at <= now:
-            cutting = next(cut for cut in cuts if cut.next_blocking_time(now) <= now)
+        cut_at, cutting = self._table.next_cut_of_plane(Plane.STORE, now)
+        if cutting is not None and cut_at <= now:
             for watch in [watch for watch in self._watches if not watch.is_broken]:
                 cutting.count_fault_hit(is_own=True)
                 watch.break_watch()

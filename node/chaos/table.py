@@ -15,11 +15,14 @@ from itertools import product
 from ..errors import Conflict, Unavailable
 from ..model.choices import next_choice_key, record_choice
 from ..wire.super_frame import SuperFrame
+from .applier import FaultApplier
 from .connections import ConnectionTracker
+from .effects import DELIVER, CombinedFaultEffect
 from .faults import Direction, Fault, FaultInjectionRequest, Scope, TrafficAttributes
-from .impairments import DELIVER, CombinedFaultEffect, FaultApplier, apply_faults_in_order
-from .kinds import BETWEEN_NODES, ClockSkew, Flows, Mode, Plane, needs_connection_tracking
-from .runs import TreatedParts, apply_faults_to_super_frame
+from .impairments.agent import ClockSkew
+from .impairments.partition import Partition
+from .kinds import BETWEEN_NODES, Flows, Plane
+from .runs import TreatedParts, apply_faults_to_packet, apply_faults_to_super_frame
 
 FAULTS_MAX = 64
 """The most active faults. It is limited because every datagram is checked against each."""
@@ -88,10 +91,6 @@ def _planes_and_directions(scope: Scope) -> list[tuple[Plane, Direction]]:
     return list(product(planes, both if scope.direction is Direction.BOTH else (scope.direction,)))
 
 
-def _is_rejecting_partition(fault: Fault) -> bool:
-    return getattr(fault.kind, "mode", None) is Mode.REJECT
-
-
 def _generate_fault_id(rng: random.Random, taken: Container[str]) -> str:
     while True:
         identity = "".join(rng.choice(_DIGITS) for _ in range(ID_LENGTH))
@@ -153,8 +152,8 @@ class FaultTable:
         self._active[identity] = FaultApplier(fault, self._injected, self.frame_sent_at)
         self._next_end = min(self._next_end, fault.end)
         self.ways.update(_planes_and_directions(fault.scope))
-        self.rejects |= _is_rejecting_partition(fault)
-        if needs_connection_tracking(fault.kind):
+        self.rejects |= fault.kind.rejects
+        if fault.kind.needs_connection_tracking:
             self.connections.on_fault_started(self._injected)
         self._notify_listeners()
         return fault
@@ -222,7 +221,7 @@ class FaultTable:
             for active in self._active.values()
             if active.fault.scope.applies_to(traffic) and traffic.plane in active.fault.kind.planes
         ]
-        treatment = apply_faults_in_order(applying, now, self._rng, can_wait=can_wait)
+        treatment = apply_faults_to_packet(applying, now, self._rng, can_wait=can_wait)
         if treatment.mode is None:
             self.connections.record_new_connection(traffic.tracked, now)
         return treatment
@@ -252,19 +251,20 @@ class FaultTable:
             applying = [(active, seen) for active, seen in met if seen is not None]
         if type(frame) is SuperFrame:
             return apply_faults_to_super_frame(applying, frame, now, self._rng)
-        return [(frame, apply_faults_in_order(applying, now, self._rng))]
+        return [(frame, apply_faults_to_packet(applying, now, self._rng))]
 
-    def partitions_blocking_plane(self, plane: Plane, now: float) -> Sequence[FaultApplier]:
-        """Return the partitions that block all connections on ``plane``, in one direction or both.
+    def next_cut_of_plane(self, plane: Plane, now: float) -> tuple[float, FaultApplier | None]:
+        """Return when a partition next blocks all connections on ``plane``, and which partition does.
 
-        A flapping partition is included even while it lets traffic pass.
+        The time is ``now`` if the plane is cut already, and inf if there is no such partition.
         """
         self._remove_expired_faults(now)
-        return [
-            active
-            for active in self._active.values()
-            if plane in active.fault.scope.planes and getattr(active.fault.kind, "flows", None) is Flows.ALL
-        ]
+        cuts = []
+        for active in self._active.values():
+            kind = active.fault.kind
+            if isinstance(kind, Partition) and kind.flows is Flows.ALL and plane in active.fault.scope.planes:
+                cuts.append((kind.next_blocking_time(active.fault.start, now), active))
+        return min(cuts, key=lambda cut: cut[0], default=(math.inf, None))
 
     def next_fault_change_time(self, now: float) -> float:
         """Return the next time at which a fault expires, or a flapping partition switches on or off.
@@ -272,9 +272,8 @@ class FaultTable:
         Return inf if no fault is active.
         """
         self._remove_expired_faults(now)
-        return min(
-            [self._next_end, *(active.next_fault_change_time(now) for active in self._active.values())]
-        )
+        faults = (active.fault for active in self._active.values())
+        return min([self._next_end, *(fault.kind.next_change_time(fault.start, now) for fault in faults)])
 
     def faults_of_kind(self, kind: type, now: float) -> Sequence[FaultApplier]:
         """Return the faults of a kind that the caller applies itself, oldest first."""
@@ -310,9 +309,9 @@ class FaultTable:
         self.ways = {
             way for active in self._active.values() for way in _planes_and_directions(active.fault.scope)
         }
-        self.rejects = any(_is_rejecting_partition(active.fault) for active in self._active.values())
+        self.rejects = any(active.fault.kind.rejects for active in self._active.values())
         kinds = (active.fault.kind for active in self._active.values())
-        self.connections.are_selected = any(map(needs_connection_tracking, kinds))
+        self.connections.are_selected = any(kind.needs_connection_tracking for kind in kinds)
 
     def _notify_listeners(self) -> None:
         for listener in tuple(self.listeners):

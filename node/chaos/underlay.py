@@ -22,8 +22,8 @@ from ..wire import esp, ethernet, ipv4
 from ..wire.super_frame import segment_count, strip_outer_header
 from .connections import PacketConntrackState
 from .delay_line import DelayedCallbackQueue
+from .effects import CombinedFaultEffect
 from .faults import SWARM_PORT, Direction, IpProtocol, TrafficAttributes
-from .impairments import CombinedFaultEffect
 from .kinds import PLANE_OF, Mode
 from .refusals import is_reset_or_icmp_error, refusal
 from .runs import TreatedParts

@@ -15,7 +15,8 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from ..chaos.faults import FAULT_S_MAX, SWARM_PORT, FaultInjectionRequest, Scope
-from ..chaos.kinds import Partition, Plane
+from ..chaos.impairments.partition import Partition
+from ..chaos.kinds import Plane
 from ..chaos.table import FaultTable
 from ..chaos.underlay import CUT_NOTICE, FaultyUnderlay
 from ..config import NodeConfig

@@ -19,7 +19,7 @@ from contextvars import Context, copy_context
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from shoal.node.chaos.kinds import Delay
+from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.table import FaultTable
 from shoal.node.config import CABLE_PORT, DATA_PORT
 from shoal.node.interfaces import Channel, Clock, ControlRpcHandler, NodeUnreachable

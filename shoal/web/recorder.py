@@ -8,7 +8,8 @@ from typing import Any, Literal
 
 from msgspec import structs
 
-from shoal.node.chaos.kinds import Flows, Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Flows, Plane
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.datapath.drops import DropReason
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview

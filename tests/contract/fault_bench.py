@@ -38,7 +38,7 @@ class Bench:
         self._fault = ""
         self.last_stream = 0
         swarm.create_network("app")
-        self.sink = self.receiver("sink", network="app", publish=["9000:9/udp"])
+        self.sink = self.receiver("sink", network="app", publish=["9000:9/udp", "9000:9/tcp"])
         self.source = swarm.run("source", *PROBE, "receive", "[]", image="python", network="app")
         self.source.wait_for_log("ready")
         self.host = swarm.request("node-2", "GET", "/info")["Swarm"]["NodeAddr"]

@@ -17,10 +17,9 @@ from typing import get_args
 import pytest
 
 import shoal
-from shoal.node.chaos import kinds
 from shoal.scenario.schema import model
 from shoal.scenario.schema.step import FaultStep
-from tests.contract import call_contracts
+from tests.contract import bulk_tcp, call_contracts
 from tests.contract.fault_bench import COUNT, SIZE, Arrival, Bench
 from tests.support.session import need_command
 
@@ -28,23 +27,6 @@ RATE = 0.3
 ROUNDING_S = 0.005
 HEADERS = {"hosts": 28 + 50, "containers": 28}
 """What a fault adds to the size of a datagram: UDP and IPv4, and between hosts the overlay's headers."""
-STEP_OF = {
-    kinds.Partition: "partition",
-    kinds.Loss: "loss",
-    kinds.Delay: "delay",
-    kinds.Reorder: "reorder",
-    kinds.Duplicate: "duplicate",
-    kinds.Corrupt: "corrupt",
-    kinds.Bandwidth: "bandwidth",
-    kinds.MtuLimit: "mtu",
-    kinds.LostReply: "lose-reply",
-    kinds.LostRequest: "lose-request",
-    kinds.HeldReply: "hold-reply",
-    kinds.ForgedAnswer: "answer",
-    kinds.DelayedCall: "delay-call",
-    kinds.StalledWatch: "watch-stalled",
-    kinds.ClockSkew: "clock-skew",
-}
 
 
 def numbers(arrivals: list[Arrival]) -> list[int]:
@@ -318,7 +300,7 @@ for call_fault in call_contracts.EFFECTS:
     CONTRACTS[call_fault] = call_fault, partial(call_contracts.hit_second_call, step=call_fault)
 
 
-# -- both worlds ----------------------------------------------------------------------------------
+# -- both engines ---------------------------------------------------------------------------------
 
 
 def test_every_kind_of_fault_has_a_contract() -> None:
@@ -328,8 +310,6 @@ def test_every_kind_of_fault_has_a_contract() -> None:
         if issubclass(step_type, FaultStep | model.DiskStep)
     ]
     assert {step.__struct_config__.tag for step in steps} == {step for step, _ in CONTRACTS.values()}
-    assert set(STEP_OF) == set(get_args(kinds.Kind))
-    assert set(STEP_OF.values()) <= {step for step, _ in CONTRACTS.values()}
 
 
 @pytest.fixture(scope="module")
@@ -367,3 +347,16 @@ def test_on_simulated_programs(jails, simulated: Bench, case: str) -> None:
 @pytest.mark.parametrize("case", CONTRACTS)
 def test_on_real_programs(live: Bench, case: str) -> None:
     keeps(live, case)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("case", bulk_tcp.CASES)
+def test_bulk_tcp_of_simulated_programs(jails, simulated: Bench, case: str) -> None:
+    bulk_tcp.upload_through(simulated, *bulk_tcp.CASES[case])
+
+
+@pytest.mark.long
+@pytest.mark.alone
+@pytest.mark.parametrize("case", bulk_tcp.CASES)
+def test_bulk_tcp_of_real_programs(live: Bench, case: str) -> None:
+    bulk_tcp.upload_through(live, *bulk_tcp.CASES[case])

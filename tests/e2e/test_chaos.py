@@ -190,7 +190,7 @@ def test_mistakes_are_sentences_and_leave_nothing(shoal: Shoal) -> None:
         (("bandwidth", "fast"), 2, "write 512kbit, 10mbit or 1gbit"),
         (("delay", "5ms", "--for", "2h"), 1, "at most 3600 seconds"),
         (("delay", "5ms", "--on", "node-9"), 1, 'has no node "node-9": it has node-1, node-2, node-3'),
-        (("partition", "node-1", "node-1"), 1, "node node-1 is in more than one group"),
+        (("partition", "node-1", "node-1"), 1, "host node-1 is in more than one group"),
         (("partition", "node-1,node-2,node-3"), 1, "there is no other node: name a second group"),
         (("partition", "node-1", "node-2", "--unplug"), 1, "--unplug is for one group of nodes"),
         (("loss", "1%", "--network", "nosuch"), 1, "network nosuch not found"),

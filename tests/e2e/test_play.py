@@ -18,7 +18,7 @@ from shoal.cluster.record import Cluster, NodeEntry, cluster_names, require_runn
 from shoal.cluster.testbed import play as live
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import Loss
+from shoal.node.chaos.impairments.selective import Loss
 from shoal.scenario.files.load import load, parse
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator import play as simulated

@@ -23,9 +23,9 @@ def _frame(payload: bytes, number: int, flags: str, ip: dict) -> bytes:
     return bytes(Ether(src=ONE, dst=TWO) / IP(**fields) / segment / payload)
 
 
-def whole(payload_bytes: int = 9500, **ip) -> SuperFrame:
+def whole(payload_bytes: int = 9500, mss: int = MSS, **ip) -> SuperFrame:
     """A super-frame whose sequence number and identification wrap around. ``ip`` are fields for scapy."""
-    made = super_frame.parse(_frame(random.Random(1).randbytes(payload_bytes), 0, "APFC", ip), MSS)
+    made = super_frame.parse(_frame(random.Random(1).randbytes(payload_bytes), 0, "APFC", ip), mss)
     assert isinstance(made, SuperFrame)
     return made
 

@@ -8,8 +8,8 @@ from ...calls.events import RequestBegan
 from ...calls.kinds import matches_kind
 from ...calls.protocols import traits_of
 from ...model.call_protocols import CallProtocol
-from ..call_kinds import ANY_CALL, CallFault, ForgedAnswer, LostReply
-from ..impairments import FaultApplier
+from ..applier import FaultApplier
+from ..impairments.calls import ANY_CALL, CallAction, CallFault
 
 SEARCHED_BYTES = 256
 """How many bytes at the start of a segment are searched for the word of a LostReply."""
@@ -21,9 +21,8 @@ class CallChooser:
     def __init__(self, active: FaultApplier, kind: CallFault) -> None:
         self.active, self.kind = active, kind
         self.is_over = False
-        self.cuts_reply = isinstance(kind, LostReply) and kind.partly
         self._matched = self._chosen = 0
-        self._alternates = isinstance(kind, LostReply) and not kind.times
+        self._alternates = kind.action is CallAction.LOSE_REPLY and not kind.times
         self._word: re.Pattern[bytes] | None = None
         if self._alternates and not kind.skip and kind.request != ANY_CALL:
             # A word may follow a binary length, whose last byte can happen to be a letter.
@@ -32,7 +31,7 @@ class CallChooser:
 
     def matches(self, request: RequestBegan, protocol: CallProtocol) -> bool:
         """Return whether the fault is for calls like this one."""
-        if isinstance(self.kind, ForgedAnswer) and not traits_of(protocol).can_be_answered:
+        if self.kind.forged_reply and not traits_of(protocol).can_be_answered:
             return False
         if self.kind.request == ANY_CALL:
             return not request.is_setup
@@ -54,7 +53,7 @@ class CallChooser:
         self, kind: str, protocol: CallProtocol, port: int, *, is_from_start: bool
     ) -> None:
         """Record for the user if a call did not match only because the fault cannot read or answer it."""
-        if isinstance(self.kind, ForgedAnswer) and not traits_of(protocol).can_be_answered:
+        if self.kind.forged_reply and not traits_of(protocol).can_be_answered:
             reason = f"cannot be answered, because their protocol is {protocol}, not HTTP/1: use lose-request"
         elif kind or (self._word is not None and protocol is CallProtocol.UNKNOWN and self._matched):
             return

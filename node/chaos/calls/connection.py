@@ -7,14 +7,13 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from http import HTTPStatus
 
 from ...calls.events import CallEvent, ReplyEnded, RequestBegan
 from ...calls.opaque import PAUSE_S
 from ...calls.reader import ConnectionReader
 from ...wire import ipv4, tcp
 from ...wire.tcp_head import TcpHeaderFields
-from ..call_kinds import DelayedCall, ForgedAnswer, HeldReply, LostReply, LostRequest
+from ..impairments.calls import CallAction
 from .choice import CallChooser
 from .link import Link
 from .marks import CallMarks
@@ -26,7 +25,6 @@ LINGER_S = 2.0
 """For how long the relay still answers the segments of a connection that has ended."""
 _MTU_MAX, _HEADER_BYTES = 1280, 60
 """The relay's packets fit any path that can carry IPv6."""
-_PHRASES = {status.value: status.phrase for status in HTTPStatus}
 
 SendFrame = Callable[[Link, bytes, bool, bool], None]
 """Takes the link, a frame, whether it goes to the caller, and whether it is a reset."""
@@ -191,12 +189,12 @@ class FollowedConnection:
         while waiting and not self._replies.is_sender_gone:
             piece = waiting[0]
             for fault in piece.faults:
-                if not isinstance(fault.kind, DelayedCall):
+                if fault.kind.action is CallAction.LOSE_REQUEST:
                     callee.reset()
                     self._reply_in_place_of_callee(fault, now)
                     break
-                if not fault.is_over and now < piece.at + fault.kind.delay_s:
-                    return piece.at + fault.kind.delay_s
+                if not fault.is_over and now < piece.at + fault.kind.request_delay_s:
+                    return piece.at + fault.kind.request_delay_s
             if piece.closing == tcp.RST:
                 if stream.acknowledged < stream.released:
                     break
@@ -210,27 +208,26 @@ class FollowedConnection:
 
     def _reply_in_place_of_callee(self, fault: CallChooser, now: float) -> None:
         kind, stream = fault.kind, self._replies
-        if isinstance(kind, ForgedAnswer) and not stream.is_finished:
-            line = f"HTTP/1.1 {kind.status} {_PHRASES.get(kind.status, 'Fault')}"
-            answer = f"{line}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n".encode()
+        if (answer := kind.forged_reply) and not stream.is_finished:
             stream.append(answer, is_last=True)
             piece = _Piece(stream.received, now, (), self._reader.feed_from_callee(answer), True, tcp.FIN)
         else:
-            is_silent = isinstance(kind, LostRequest) and kind.silent
-            piece = _Piece(stream.received, now, [fault] if is_silent else [], closing=tcp.RST)
+            piece = _Piece(
+                stream.received, now, [fault] if kind.keeps_caller_waiting else [], closing=tcp.RST
+            )
         self._waiting_replies.append(piece)
 
     def _release_replies(self, now: float) -> None:
         waiting, stream = self._waiting_replies, self._replies
         while waiting and not self._requests.is_sender_gone:
             piece = waiting[0]
-            kinds = {type(fault.kind) for fault in piece.faults if not fault.is_over}
-            if kinds & {HeldReply, LostRequest}:
+            kinds = [fault.kind for fault in piece.faults if not fault.is_over]
+            if any(kind.keeps_caller_waiting for kind in kinds):
                 return
-            if any(fault.cuts_reply and not fault.is_over for fault in piece.faults):
+            if any(kind.cuts_reply for kind in kinds):
                 self._cut_reply(piece, now)
                 break
-            if LostReply in kinds or piece.closing == tcp.RST:
+            if any(kind.action is CallAction.LOSE_REPLY for kind in kinds) or piece.closing == tcp.RST:
                 if stream.sent < stream.released:
                     return  # the acknowledgment of these bytes brings us back here
                 self.abort(now)

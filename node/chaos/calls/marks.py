@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from ...calls.events import CallEvent, Cancelled, ReplyBegan, ReplyEnded, RequestBegan
 from ...calls.protocols import traits_of
-from ..call_kinds import HeldReply, LostReply
+from ..impairments.calls import CallAction
 from .choice import CallChooser
 from .link import Link
 from .reports import Hit
@@ -71,9 +71,9 @@ class CallMarks:
         winner = None
         for fault in matching:
             self._has_matched = True
-            if request.number in self._without_reply and isinstance(fault.kind, LostReply | HeldReply):
+            if request.number in self._without_reply and fault.kind.acts_on_reply:
                 continue
-            is_doomed = isinstance(fault.kind, LostReply) and fault in self._marks.values()
+            is_doomed = fault.kind.action is CallAction.LOSE_REPLY and fault in self._marks.values()
             # The rest of a pipeline loses its replies anyway, and must not use up the turn of the retry.
             if not is_doomed and fault.takes_turn(is_free=winner is None and len(self._marks) < MARKS_MAX):
                 winner = fault
@@ -85,9 +85,9 @@ class CallMarks:
     def _mark(self, request: RequestBegan, fault: CallChooser, now: float) -> None:
         if not fault.active.fault.is_hidden:
             self._link.report(Hit(self._link.number, now, request.number, fault.active.fault.id))
-        if isinstance(fault.kind, LostReply | HeldReply):
+        if fault.kind.acts_on_reply:
             self._marks[request.number] = fault
-        if isinstance(fault.kind, HeldReply) and fault.kind.until_next_request:
+        if fault.kind.lags:
             self.lagging = fault
 
     def faults_of_replies(self, events: Sequence[CallEvent]) -> list[CallChooser]:
@@ -105,7 +105,7 @@ class CallMarks:
         return [fault for fault in faults if fault is not None and not fault.is_over]
 
     def _waits_for_end(self, number: int) -> bool:
-        return number in self._marks and self._marks[number].cuts_reply
+        return number in self._marks and self._marks[number].kind.cuts_reply
 
     def forget_cancelled(self, events: Sequence[CallEvent]) -> None:
         """Remove the marks of the calls that the caller has given up."""

@@ -21,10 +21,10 @@ from ...model.call_protocols import CallProtocol
 from ...model.event import EngineEvent
 from ...wire import ip, ipv4, tcp
 from ...wire.tcp_head import End, TcpHeaderFields, has_valid_checksum, peek_tcp_header
-from ..call_kinds import CallFault
+from ..applier import FaultApplier
 from ..faults import Direction
 from ..frame_attributes import frame_traffic_attributes
-from ..impairments import FaultApplier
+from ..impairments.calls import CallFault
 from ..places import ContainerLocation, ContainerLocator
 from ..senders import FrameSenderTracker
 from .choice import CallChooser

@@ -294,7 +294,7 @@ def _add_chain_commands(number: int, way: FastPathEntry) -> list[str]:
 def _loss_rules(way: FastPathEntry) -> Iterator[str]:
     """Yield the nft rules that drop frames at random, for the packet loss faults of a forwarding entry.
 
-    The rules count matched and dropped frames as the switchboard does (node/chaos/impairments.py).
+    The rules count matched and dropped frames as the switchboard does (node/chaos/runs.py).
     """
     if not way.losses:
         return

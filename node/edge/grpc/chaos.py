@@ -11,7 +11,7 @@ from shoal.machine import timeouts
 
 from ...chaos.container_ports import describe_unaffected_containers
 from ...chaos.faults import Fault, FaultInjectionRequest, is_hidden
-from ...chaos.kinds import Plane, needs_connection_tracking
+from ...chaos.kinds import Plane
 from ...chaos.table import ActiveFault, FaultCount
 from ...errors import Failed, TimedOut, Unavailable
 from ...interfaces import Clock, Telemetry, Timer
@@ -90,9 +90,9 @@ class ChaosService:
 
     async def _wait_until_fault_applies(self, fault: Fault) -> bool:
         """Wait until a newly injected fault also applies to fast path traffic. Returns False on timeout."""
-        needs_kernel = {Plane.DATA, Plane.CONTAINERS} & {*fault.scope.planes} or needs_connection_tracking(
-            fault.kind
-        )
+        needs_kernel = {Plane.DATA, Plane.CONTAINERS} & {
+            *fault.scope.planes
+        } or fault.kind.needs_connection_tracking
         return not needs_kernel or await self._wait_for_fast_path()
 
     async def _wait_for_fast_path(self, seconds: float = IN_FORCE_S) -> bool:
@@ -129,13 +129,13 @@ class ChaosService:
     async def FollowCalls(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         async with convert_errors_to_grpc_status(context):
             if self._connect_to_followers is None:
-                raise Unavailable("a simulated node reports no calls: use a live cluster")
+                raise Unavailable("a simulated host reports no calls: use a live cluster")
             try:
                 self._connect_to_followers()
             except OSError as error:
-                raise Failed(f"the node cannot connect to the follower of calls: {error}") from None
+                raise Failed(f"the agent cannot connect to the follower of calls: {error}") from None
             if not await self._wait_for_fast_path(timeouts.HANG_S):
-                raise TimedOut(f"the kernel still forwards packets past the node: {timeouts.REMEDY}")
+                raise TimedOut(f"the kernel still forwards packets past the agent: {timeouts.REMEDY}")
         return chaos_pb2.FollowCallsResponse()
 
     def _visible_faults(self) -> list[ActiveFault]:

@@ -15,9 +15,10 @@ import msgspec
 
 from shoal.decoding import prepared
 
-from ...chaos import kinds
 from ...chaos.changes import FaultChange
 from ...chaos.faults import Direction, Fault, FaultInjectionRequest, IpProtocol, Scope
+from ...chaos.impairments.catalog import KINDS
+from ...chaos.impairments.selective import Loss
 from ...chaos.kinds import Flows, Kind, Mode, Plane, default_planes
 from ...chaos.table import ActiveFault, FaultCount
 from ...errors import InvalidParameter
@@ -32,7 +33,7 @@ Record = TypeVar("Record", bound=msgspec.Struct)
 Member = TypeVar("Member", bound=StrEnum)
 
 _KINDS: dict[str, type[Kind]] = {
-    field.name: getattr(kinds, type(getattr(chaos_pb2.Fault(), field.name)).__name__)
+    field.name: KINDS[type(getattr(chaos_pb2.Fault(), field.name)).__name__]
     for field in chaos_pb2.Fault.DESCRIPTOR.oneofs_by_name["kind"].fields
 }
 """Kinds of faults, by the name of their field in an InjectRequest."""
@@ -216,7 +217,7 @@ def _parse_fault_scope(message: Any, kind: Kind) -> Scope:
     direction = _enum_member(Direction, message.direction) if message.direction else Direction.BOTH
     unknown = next((name for name in message.protocols if name not in list(IpProtocol)), None)
     if unknown is not None:
-        raise InvalidParameter(f"a fault has a protocol {unknown} that this node does not know")
+        raise InvalidParameter(f"a fault has a protocol {unknown} that this host does not know")
     protocols = tuple(map(IpProtocol, message.protocols))
     packets = tuple(message.containers), tuple(message.to), protocols, tuple(message.ports)
     planes = planes or default_planes(kind, selects_packets=any(packets))
@@ -229,13 +230,16 @@ def _fault_kind_to_protobuf_field(kind: Kind) -> dict[str, Any]:
     """Convert a fault's kind, such as loss, to the keyword argument for an InjectRequest or Fault message."""
     values = {field.name: getattr(kind, field.name) for field in fields(kind)}
     numbers = {name: _enum_number(value) for name, value in values.items() if isinstance(value, StrEnum)}
-    return {next(name for name, kind_class in _KINDS.items() if kind_class is type(kind)): values | numbers}
+    for name, kind_class in _KINDS.items():
+        if kind_class is type(kind):
+            return {name: values | numbers}
+    raise NotImplementedError(f'chaos.proto lacks {type(kind).__name__}: add it to both "oneof kind"')
 
 
 def _parse_fault_kind(message: Any) -> Kind:
     name = message.WhichOneof("kind")
     if name not in _KINDS:
-        raise InvalidParameter(f"a fault needs a kind that this node knows: {', '.join(_KINDS)}")
+        raise InvalidParameter(f"a fault needs a kind that this host knows: {', '.join(_KINDS)}")
     kind_message = getattr(message, name)
     values: dict[str, Any] = {}
     for field in fields(_KINDS[name]):
@@ -246,7 +250,7 @@ def _parse_fault_kind(message: Any) -> Kind:
         values[field.name] = _enum_member(type(default), value) if isinstance(default, StrEnum) else value
     if name == "loss" and kind_message.rate < 1:
         # Older recordings and clients can ask for more than the bursts allow. This is what they always got.
-        values["rate"] = min(kind_message.rate, kinds.Loss.max_rate_for_burst_length(kind_message.burst))
+        values["rate"] = min(kind_message.rate, Loss.max_rate_for_burst_length(kind_message.burst))
     return _KINDS[name](**values)
 
 
@@ -260,4 +264,4 @@ def _enum_member(kind: type[Member], number: int) -> Member:
     for member in kind:
         if _enum_number(member) == number:
             return member
-    raise InvalidParameter(f"a fault has a {kind.__name__.lower()} {number} that this node does not know")
+    raise InvalidParameter(f"a fault has a {kind.__name__.lower()} {number} that this host does not know")

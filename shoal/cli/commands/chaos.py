@@ -25,7 +25,8 @@ from shoal.cli.parameter_types import NODE, TIME
 from shoal.cluster.lifecycle import send_supervisor_command
 from shoal.cluster.record import ClusterError, require_running_cluster
 from shoal.node.chaos.faults import Direction
-from shoal.node.chaos.kinds import Flows, Mode, Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Flows, Mode, Plane
 from shoal.scenario.schema.fault_steps import EVERYWHERE, FAULT_STEPS, PartitionStep
 from shoal.scenario.schema.fault_text import describe_active_fault
 from shoal.scenario.schema.injections import WITHOUT_PEERS

@@ -15,7 +15,8 @@ from shoal.cli.output import CommandGroup, json_option, name_option, print_json,
 from shoal.cli.parameter_types import FRACTION, SPAN, TIME
 from shoal.cluster.lifecycle import send_supervisor_command
 from shoal.cluster.record import ClusterError, require_live_cluster
-from shoal.node.chaos import kinds
+from shoal.node.chaos.impairments.agent import ClockSkew
+from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import Mode, Plane
 from shoal.scenario.schema.fault_steps import (
     ClockSkewStep,
@@ -34,7 +35,7 @@ from shoal.scenario.schema.values import Seconds
 @click.option(
     "--offset", default="0s", help="Set the clock forward by this time. A negative value sets it back."
 )
-@fault_command_decorator(kinds.ClockSkew, wire=False, after=("status", "to see which nodes count as alive"))
+@fault_command_decorator(ClockSkew, wire=False, after=("status", "to see which nodes count as alive"))
 def skew(rate: float, offset: str, **scope: Any) -> FaultStep:
     """Make the clocks of nodes too fast, too slow, or wrong.
 
@@ -94,7 +95,7 @@ def lose(member: int, lasts: float, name: str, as_json: bool) -> None:
 @click.option("--delay", type=SPAN, help="Delay every query, and every answer, by this time.")
 @click.option("--loss", type=FRACTION, help="Drop this fraction of the queries and answers.")
 @fault_command_decorator(
-    kinds.Partition,
+    Partition,
     wire=False,
     after=("docker exec CONTAINER nslookup NAME", "to ask the name server of a container"),
 )
@@ -121,9 +122,7 @@ def names(refuse: bool, delay: float | None, loss: float | None, **scope: Any) -
 
 @click.command()
 @click.option("--reject", is_flag=True, help="Refuse connections at once. By default they time out.")
-@fault_command_decorator(
-    kinds.Partition, wire=False, after=("drops", "to count what arrives there as port_closed")
-)
+@fault_command_decorator(Partition, wire=False, after=("drops", "to count what arrives there as port_closed"))
 def ports(reject: bool, **scope: Any) -> FaultStep:
     """Make the published ports of nodes unreachable for other hosts, containers and your own programs.
 

@@ -21,7 +21,8 @@ from shoal.cluster.lifecycle import kill_pause_or_resume_node, restart
 from shoal.cluster.record import Cluster, require_running_cluster
 from shoal.machine import timeouts
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Plane
 from shoal.node.datapath.drops import EXPLANATIONS
 
 NODES = ("node-1", "node-2", "node-3")

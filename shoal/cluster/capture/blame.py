@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 from shoal.cluster.capture.hops import Hop, Role
 from shoal.node.chaos.faults import Direction
-from shoal.node.chaos.kinds import Bandwidth, Corrupt, Delay, Duplicate, Plane, Reorder
+from shoal.node.chaos.impairments.packet_fault import Harm, PacketFault
+from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.datapath.drops import DropReason
 
@@ -57,8 +58,8 @@ def blame_faults(
 
 def _can_have_dropped(candidate: NodeFault, hop: Hop, nodes: Mapping[str, str]) -> bool:
     node, active = candidate
-    scope, outer = active.fault.scope, hop.point.outer
-    never_drops = isinstance(active.fault.kind, Corrupt | Delay | Duplicate | Reorder)
+    kind, scope, outer = active.fault.kind, active.fault.scope, hop.point.outer
+    never_drops = isinstance(kind, PacketFault) and Harm.DROPS not in kind.harm
     if node != hop.node or hop.verdict not in _BY_FAULTS or never_drops:
         return False
     if hop.verdict == DropReason.CONTAINER_FAULT:
@@ -79,8 +80,8 @@ def _can_have_dropped(candidate: NodeFault, hop: Hop, nodes: Mapping[str, str]) 
 def _can_have_spoiled(candidate: NodeFault, hop: Hop) -> bool:
     """Whether a fault can have delayed or corrupted a packet, of which a node records nothing."""
     node, active = candidate
-    scope = active.fault.scope
-    if not isinstance(active.fault.kind, Bandwidth | Corrupt | Delay | Reorder):
+    kind, scope = active.fault.kind, active.fault.scope
+    if not (isinstance(kind, PacketFault) and kind.harm & (Harm.DELAYS | Harm.DAMAGES)):
         return False
     if hop.is_between_hosts:
         return _plane_of(hop) in scope.planes or scope.selects_host_wide_port_or_esp

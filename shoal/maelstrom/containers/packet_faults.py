@@ -10,7 +10,9 @@ from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.maelstrom.network import Link
 from shoal.node.chaos.faults import FAULT_S_MAX, Direction, FaultInjectionRequest, IpProtocol, Scope
-from shoal.node.chaos.kinds import Duplicate, Kind, Loss, Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Duplicate, Loss
+from shoal.node.chaos.kinds import Kind, Plane
 from shoal.node.errors import NodeError
 
 MESSAGES = (IpProtocol.UDP, IpProtocol.TCP)

@@ -16,15 +16,10 @@ from shoal.scenario.automatic.programs import Program
 from shoal.scenario.faults.record import Fault
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model, swarm_steps
-from shoal.scenario.schema.call_fault_steps import DelayCallStep
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.fault_steps import (
     ClockSkewStep,
-    DelayStep,
-    DuplicateStep,
     PartitionStep,
-    ReorderStep,
-    SlowNodeStep,
     StoreMemberLostStep,
 )
 from shoal.scenario.schema.step import FaultStep
@@ -61,10 +56,7 @@ def disturbance_of_fault(facts: Facts, fault: Fault) -> Disturbance:
         case StoreMemberLostStep():
             return disturbance
         case FaultStep():
-            is_harmless = isinstance(
-                step, DelayStep | DelayCallStep | SlowNodeStep | ReorderStep | DuplicateStep
-            )
-            disturbance = replace(disturbance, breaks_connections=not is_harmless)
+            disturbance = replace(disturbance, breaks_connections=step.breaks_connections())
             return _with_targets_of_network_fault(facts, step, disturbance)
         case model.LifecycleStep() | model.DiskStep():
             targets = facts.programs_named(step.container) | _programs_on(facts, [step.node])

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from shoal.judge.verdict import Finding
-from shoal.node.chaos.kinds import Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.refusals import is_reset_or_icmp_error
 from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.node.swarm.address_book import LAN

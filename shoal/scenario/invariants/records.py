@@ -10,7 +10,8 @@ from dataclasses import dataclass
 
 from shoal.kvstore.store import PrefixSnapshot
 from shoal.node.chaos.faults import Direction
-from shoal.node.chaos.kinds import Flows, Mode, Partition
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Flows, Mode
 from shoal.node.chaos.table import ActiveFault as FaultListed
 from shoal.node.config import NodeConfig
 from shoal.node.drivers.bridge import MODE_OPTIONS

@@ -124,7 +124,7 @@ class FaultSnapshot:
     node: str
     id: str
     kind: str
-    """The name of its class in node/chaos/kinds.py: "Partition", "Loss", ..."""
+    """The name of its class in node/chaos/impairments: "Partition", "Loss", ..."""
     peers: tuple[str, ...] = ()
     """The nodes whose traffic the fault affects. An empty tuple means all nodes."""
     incoming: bool = True

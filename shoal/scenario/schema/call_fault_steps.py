@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from shoal.node.chaos import call_kinds
 from shoal.node.chaos.faults import Direction, IpProtocol
+from shoal.node.chaos.impairments.calls import DelayedCall, ForgedAnswer, HeldReply, LostReply, LostRequest
 from shoal.node.errors import InvalidParameter
 from shoal.scenario.schema.step import ChaosCliParameter, ChaosCommand, FaultStep
 from shoal.scenario.schema.values import Seconds
@@ -57,8 +57,8 @@ class LoseReplyStep(CallFaultStep, tag="lose-reply", frozen=True, kw_only=True):
         """,
     )
 
-    def to_impairment(self) -> call_kinds.LostReply:
-        return call_kinds.LostReply(*self._selection(), partly=self.partly)
+    def to_impairment(self) -> LostReply:
+        return LostReply(*self._selection(), partly=self.partly)
 
 
 class LoseRequestStep(CallFaultStep, tag="lose-request", frozen=True, kw_only=True):
@@ -80,8 +80,8 @@ class LoseRequestStep(CallFaultStep, tag="lose-request", frozen=True, kw_only=Tr
         """,
     )
 
-    def to_impairment(self) -> call_kinds.LostRequest:
-        return call_kinds.LostRequest(*self._selection(), silent=self.silent)
+    def to_impairment(self) -> LostRequest:
+        return LostRequest(*self._selection(), silent=self.silent)
 
 
 class HoldReplyStep(CallFaultStep, tag="hold-reply", frozen=True, kw_only=True):
@@ -103,8 +103,8 @@ class HoldReplyStep(CallFaultStep, tag="hold-reply", frozen=True, kw_only=True):
         """,
     )
 
-    def to_impairment(self) -> call_kinds.HeldReply:
-        return call_kinds.HeldReply(*self._selection(), until_next_request=self.until_next_request)
+    def to_impairment(self) -> HeldReply:
+        return HeldReply(*self._selection(), until_next_request=self.until_next_request)
 
 
 class AnswerStep(CallFaultStep, tag="answer", frozen=True, kw_only=True):
@@ -125,8 +125,8 @@ class AnswerStep(CallFaultStep, tag="answer", frozen=True, kw_only=True):
         """,
     )
 
-    def to_impairment(self) -> call_kinds.ForgedAnswer:
-        return call_kinds.ForgedAnswer(*self._selection(), status=self.status)
+    def to_impairment(self) -> ForgedAnswer:
+        return ForgedAnswer(*self._selection(), status=self.status)
 
 
 class DelayCallStep(CallFaultStep, tag="delay-call", frozen=True, kw_only=True):
@@ -146,5 +146,5 @@ class DelayCallStep(CallFaultStep, tag="delay-call", frozen=True, kw_only=True):
         """,
     )
 
-    def to_impairment(self) -> call_kinds.DelayedCall:
-        return call_kinds.DelayedCall(*self._selection(), delay_s=self.delay)
+    def to_impairment(self) -> DelayedCall:
+        return DelayedCall(*self._selection(), delay_s=self.delay)

@@ -5,16 +5,19 @@ From each class, Shoal derives the step for scenarios and scripts, its JSON sche
 A class without a ``command`` attribute has a hand-written subcommand in cli/commands/chaos.py or
 chaos_custom.py.
 
-A fault that impairs traffic in a new way also needs a class in node/chaos/kinds.py, a case in
-node/chaos/impairments.py, and a message in chaos.proto.
+A fault that impairs traffic in a new way also needs a class in node/chaos/impairments, and a message in
+chaos.proto.
 """
 
 from __future__ import annotations
 
 from typing import Annotated, Literal, TypeAlias
 
-from shoal.node.chaos import kinds
 from shoal.node.chaos.durations import span
+from shoal.node.chaos.impairments.agent import ClockSkew, StalledWatch
+from shoal.node.chaos.impairments.link import Bandwidth, Delay, MtuLimit
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Corrupt, Duplicate, Loss, Reorder
 from shoal.node.chaos.kinds import Flows, Mode, Plane
 from shoal.scenario.schema.call_fault_steps import CallFaultStep
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep as LoseReplyStep
@@ -48,8 +51,8 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
     reaches just enough of its nearest neighbours to form a majority. With `bridge`, the list in `on` or
     `containers` is split in half, and only its middle member reaches both halves."""
 
-    def to_impairment(self) -> kinds.Partition:
-        return kinds.Partition(self.mode, self.flows, self.flap)
+    def to_impairment(self) -> Partition:
+        return Partition(self.mode, self.flows, self.flap)
 
     def describe(self) -> str:
         sides = [",".join(group) for group in self.groups]
@@ -83,8 +86,8 @@ class LossStep(FaultStep, tag="loss", frozen=True, kw_only=True):
         """,
     )
 
-    def to_impairment(self) -> kinds.Loss:
-        return kinds.Loss(self.rate, self.burst)
+    def to_impairment(self) -> Loss:
+        return Loss(self.rate, self.burst)
 
 
 class DelayStep(FaultStep, tag="delay", frozen=True, kw_only=True):
@@ -104,8 +107,8 @@ class DelayStep(FaultStep, tag="delay", frozen=True, kw_only=True):
         """,
     )
 
-    def to_impairment(self) -> kinds.Delay:
-        return kinds.Delay(self.delay, self.jitter)
+    def to_impairment(self) -> Delay:
+        return Delay(self.delay, self.jitter)
 
 
 class ReorderStep(FaultStep, tag="reorder", frozen=True, kw_only=True):
@@ -124,8 +127,8 @@ class ReorderStep(FaultStep, tag="reorder", frozen=True, kw_only=True):
         """,
     )
 
-    def to_impairment(self) -> kinds.Reorder:
-        return kinds.Reorder(self.rate, self.hold)
+    def to_impairment(self) -> Reorder:
+        return Reorder(self.rate, self.hold)
 
 
 class DuplicateStep(FaultStep, tag="duplicate", frozen=True, kw_only=True):
@@ -142,8 +145,8 @@ class DuplicateStep(FaultStep, tag="duplicate", frozen=True, kw_only=True):
         """,
     )
 
-    def to_impairment(self) -> kinds.Duplicate:
-        return kinds.Duplicate(self.rate)
+    def to_impairment(self) -> Duplicate:
+        return Duplicate(self.rate)
 
 
 class CorruptStep(FaultStep, tag="corrupt", frozen=True, kw_only=True):
@@ -160,8 +163,8 @@ class CorruptStep(FaultStep, tag="corrupt", frozen=True, kw_only=True):
         """,
     )
 
-    def to_impairment(self) -> kinds.Corrupt:
-        return kinds.Corrupt(self.rate)
+    def to_impairment(self) -> Corrupt:
+        return Corrupt(self.rate)
 
 
 class BandwidthStep(FaultStep, tag="bandwidth", frozen=True, kw_only=True):
@@ -182,8 +185,8 @@ class BandwidthStep(FaultStep, tag="bandwidth", frozen=True, kw_only=True):
         """,
     )
 
-    def to_impairment(self) -> kinds.Bandwidth:
-        return kinds.Bandwidth(self.bits_per_second, self.queue_bytes)
+    def to_impairment(self) -> Bandwidth:
+        return Bandwidth(self.bits_per_second, self.queue_bytes)
 
 
 class MtuStep(FaultStep, tag="mtu", frozen=True, kw_only=True):
@@ -204,8 +207,8 @@ class MtuStep(FaultStep, tag="mtu", frozen=True, kw_only=True):
         """,
     )
 
-    def to_impairment(self) -> kinds.MtuLimit:
-        return kinds.MtuLimit(self.mtu)
+    def to_impairment(self) -> MtuLimit:
+        return MtuLimit(self.mtu)
 
 
 class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):
@@ -223,8 +226,8 @@ class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):
         """,
     )
 
-    def to_impairment(self) -> kinds.Delay:
-        return kinds.Delay(self.delay)
+    def to_impairment(self) -> Delay:
+        return Delay(self.delay)
 
     def default_planes(self) -> tuple[Plane, ...]:
         return (Plane.CONTAINERS,) if self.selects_packets else EVERYWHERE
@@ -245,8 +248,8 @@ class ClockSkewStep(FaultStep, tag="clock-skew", frozen=True, kw_only=True):
     offset: Seconds = seconds(0.0)
     """How far the time of day is moved forward. A negative value moves it back."""
 
-    def to_impairment(self) -> kinds.ClockSkew:
-        return kinds.ClockSkew(self.rate, self.offset)
+    def to_impairment(self) -> ClockSkew:
+        return ClockSkew(self.rate, self.offset)
 
 
 class StoreUnavailableStep(FaultStep, tag="store-unavailable", frozen=True, kw_only=True):
@@ -265,8 +268,8 @@ class StoreUnavailableStep(FaultStep, tag="store-unavailable", frozen=True, kw_o
         after=("status", "to see which nodes are connected to the store"),
     )
 
-    def to_impairment(self) -> kinds.Partition:
-        return kinds.Partition()
+    def to_impairment(self) -> Partition:
+        return Partition()
 
 
 class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
@@ -284,8 +287,11 @@ class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
         """,
     )
 
-    def to_impairment(self) -> kinds.Delay:
-        return kinds.Delay(self.delay)
+    def to_impairment(self) -> Delay:
+        return Delay(self.delay)
+
+    def breaks_connections(self) -> bool:
+        return True  # a node that renews its lease too late is dropped by the others
 
     def describe(self) -> str:
         return f"the store answers {span(self.delay)} late"
@@ -317,8 +323,8 @@ class WatchStalledStep(FaultStep, tag="watch-stalled", frozen=True, kw_only=True
         after=("status", "to compare the revisions of the nodes"),
     )
 
-    def to_impairment(self) -> kinds.StalledWatch:
-        return kinds.StalledWatch()
+    def to_impairment(self) -> StalledWatch:
+        return StalledWatch()
 
 
 class NameServerSilentStep(FaultStep, tag="name-server-silent", frozen=True, kw_only=True):
@@ -327,8 +333,8 @@ class NameServerSilentStep(FaultStep, tag="name-server-silent", frozen=True, kw_
     only_planes = (Plane.NAMES,)
     text = "name servers are silent"
 
-    def to_impairment(self) -> kinds.Partition:
-        return kinds.Partition()
+    def to_impairment(self) -> Partition:
+        return Partition()
 
 
 class PortDeadStep(FaultStep, tag="port-dead", frozen=True, kw_only=True):
@@ -340,8 +346,8 @@ class PortDeadStep(FaultStep, tag="port-dead", frozen=True, kw_only=True):
     only_planes = (Plane.PORTS,)
     text = "published ports are dead"
 
-    def to_impairment(self) -> kinds.Partition:
-        return kinds.Partition(self.mode)
+    def to_impairment(self) -> Partition:
+        return Partition(self.mode)
 
 
 class FlowsKeptStep(FaultStep, tag="flows-kept", frozen=True, kw_only=True):
@@ -363,8 +369,8 @@ class FlowsKeptStep(FaultStep, tag="flows-kept", frozen=True, kw_only=True):
         ),
     )
 
-    def to_impairment(self) -> kinds.Partition:
-        return kinds.Partition()
+    def to_impairment(self) -> Partition:
+        return Partition()
 
 
 class BackendsKeptStep(FaultStep, tag="backends-kept", frozen=True, kw_only=True):
@@ -383,8 +389,8 @@ class BackendsKeptStep(FaultStep, tag="backends-kept", frozen=True, kw_only=True
         after=("docker service ps SERVICE", "to see which tasks have stopped"),
     )
 
-    def to_impairment(self) -> kinds.Partition:
-        return kinds.Partition()
+    def to_impairment(self) -> Partition:
+        return Partition()
 
 
 FAULT_STEPS = (

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from shoal.node.chaos.faults import Direction, Scope
-from shoal.node.chaos.kinds import BETWEEN_NODES, Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import BETWEEN_NODES, Plane
 from shoal.node.chaos.table import ActiveFault
 from shoal.scenario.schema.fault_steps import BackendsKeptStep, FlowsKeptStep
 from shoal.scenario.schema.step import FaultStep

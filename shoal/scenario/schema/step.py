@@ -83,8 +83,12 @@ class FaultStep(Step, frozen=True, kw_only=True):
         return bool(self.containers or self.to or self.protocols or self.ports)
 
     def to_impairment(self) -> kinds.Kind:
-        """Return the impairment that the nodes apply (node/chaos/kinds.py). Raises InvalidParameter."""
+        """Return the impairment that the nodes apply (node/chaos/impairments). Raises InvalidParameter."""
         raise NotImplementedError(f"no node applies {type(self).__name__}")
+
+    def breaks_connections(self) -> bool:
+        """Return whether the automatic checks excuse a program that loses its connections under the fault."""
+        return self.to_impairment().breaks_connections
 
     def default_planes(self) -> tuple[Plane, ...]:
         """Return the kinds of traffic (planes) that the fault affects if the step does not list any."""

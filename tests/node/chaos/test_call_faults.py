@@ -8,9 +8,11 @@ from functools import partial
 
 import pytest
 
-from shoal.node.chaos.call_kinds import DelayedCall, ForgedAnswer, HeldReply, LostReply, LostRequest
 from shoal.node.chaos.calls import tracker
-from shoal.node.chaos.kinds import Corrupt, Duplicate, Loss, Partition, Plane, Reorder
+from shoal.node.chaos.impairments.calls import DelayedCall, ForgedAnswer, HeldReply, LostReply, LostRequest
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Corrupt, Duplicate, Loss, Reorder
+from shoal.node.chaos.kinds import Plane
 from shoal.simulator.world import World
 from shoal.trial.evidence import call_log
 from tests.node.calls.mongodb_messages import message

@@ -9,7 +9,8 @@ import pytest
 
 from shoal.node.chaos.clock import FaultyClock
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import ClockSkew, Plane
+from shoal.node.chaos.impairments.agent import ClockSkew
+from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import FaultTable
 from shoal.simulator.loop import VirtualClock, run
 

@@ -9,7 +9,8 @@ import pytest
 from shoal.node.chaos import connections
 from shoal.node.chaos.connections import IDLE_S, FlowId
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope, TrafficAttributes
-from shoal.node.chaos.kinds import Flows, Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Flows, Plane
 from shoal.node.chaos.table import FaultTable
 from shoal.node.wire import icmp, ip, ipv4, tcp
 

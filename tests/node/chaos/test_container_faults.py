@@ -8,19 +8,10 @@ import pytest
 
 from shoal.node.chaos.container_ports import describe_unaffected_containers
 from shoal.node.chaos.faults import Direction, Fault, FaultInjectionRequest, IpProtocol, Scope
-from shoal.node.chaos.kinds import (
-    Bandwidth,
-    Corrupt,
-    Delay,
-    Duplicate,
-    Flows,
-    Kind,
-    Loss,
-    Mode,
-    MtuLimit,
-    Partition,
-    Plane,
-)
+from shoal.node.chaos.impairments.link import Bandwidth, Delay, MtuLimit
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Corrupt, Duplicate, Loss
+from shoal.node.chaos.kinds import Flows, Kind, Mode, Plane
 from shoal.node.datapath.drops import DropReason
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.network import NetworkSpec

@@ -10,18 +10,11 @@ import pytest
 from shoal.kvstore.errors import StoreUnavailable
 from shoal.node.chaos.clock import FaultyClock
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope, TrafficAttributes
-from shoal.node.chaos.kinds import (
-    Bandwidth,
-    ClockSkew,
-    Delay,
-    Duplicate,
-    Kind,
-    Mode,
-    MtuLimit,
-    Partition,
-    Plane,
-    StalledWatch,
-)
+from shoal.node.chaos.impairments.agent import ClockSkew, StalledWatch
+from shoal.node.chaos.impairments.link import Bandwidth, Delay, MtuLimit
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Duplicate
+from shoal.node.chaos.kinds import Kind, Mode, Plane
 from shoal.node.chaos.table import ENDED_MAX, FaultCount, FaultTable
 from shoal.simulator.loop import VirtualClock, run
 from tests.node.chaos.test_store import STORE, Bench, put

@@ -10,25 +10,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from shoal.node.chaos.connections import PacketConntrackState
+from shoal.node.chaos.effects import CombinedFaultEffect
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope, TrafficAttributes
-from shoal.node.chaos.impairments import CombinedFaultEffect
-from shoal.node.chaos.kinds import (
-    Bandwidth,
-    ClockSkew,
-    Corrupt,
-    Delay,
-    Duplicate,
-    Flows,
-    Kind,
-    Loss,
-    Mode,
-    MtuLimit,
-    Partition,
-    Plane,
-    Reorder,
-    StalledWatch,
-    default_planes,
-)
+from shoal.node.chaos.impairments.agent import ClockSkew, StalledWatch
+from shoal.node.chaos.impairments.link import Bandwidth, Delay, MtuLimit
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Corrupt, Duplicate, Loss, Reorder
+from shoal.node.chaos.kinds import Flows, Kind, Mode, Plane, default_planes
 from shoal.node.chaos.table import FaultTable
 from shoal.node.errors import InvalidParameter
 from shoal.node.wire import arp, ethernet, vlan

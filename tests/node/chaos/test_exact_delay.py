@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import Delay
+from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.table import FaultTable
 from shoal.node.chaos.underlay import FaultyUnderlay
 from shoal.node.interfaces import Channel

@@ -8,7 +8,10 @@ from dataclasses import replace
 
 from shoal.node.chaos.fast_path_policy import NONE, FastPathAllowlist, FastPathPolicy, LinkLossRates
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import Delay, Loss, Partition, Plane
+from shoal.node.chaos.impairments.link import Delay
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Loss
+from shoal.node.chaos.kinds import Plane
 from shoal.node.datapath.drops import DropReason
 from shoal.node.interfaces import Clock, Timer
 from shoal.node.model.network import NetworkSpec

@@ -5,7 +5,10 @@ from __future__ import annotations
 import pytest
 
 from shoal.node.chaos.faults import Direction
-from shoal.node.chaos.kinds import Delay, Loss, Mode, Partition, Plane
+from shoal.node.chaos.impairments.link import Delay
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Loss
+from shoal.node.chaos.kinds import Mode, Plane
 from shoal.node.datapath.drops import DropReason
 from shoal.node.model.container import ContainerSpec
 from shoal.node.stack.sandbox import Sandbox

@@ -7,18 +7,11 @@ import asyncio
 import pytest
 
 from shoal.node.chaos.faults import Direction
-from shoal.node.chaos.kinds import (
-    Bandwidth,
-    ClockSkew,
-    Corrupt,
-    Delay,
-    Flows,
-    Mode,
-    MtuLimit,
-    Partition,
-    Plane,
-    StalledWatch,
-)
+from shoal.node.chaos.impairments.agent import ClockSkew, StalledWatch
+from shoal.node.chaos.impairments.link import Bandwidth, Delay, MtuLimit
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Corrupt
+from shoal.node.chaos.kinds import Flows, Mode, Plane
 from shoal.node.datapath.drops import DropReason
 from shoal.node.errors import Unavailable
 from shoal.node.model.capture import CaptureFilter

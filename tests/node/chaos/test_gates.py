@@ -9,19 +9,10 @@ from collections.abc import Awaitable, Callable
 import pytest
 
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import (
-    Bandwidth,
-    Corrupt,
-    Delay,
-    Duplicate,
-    Kind,
-    Loss,
-    Mode,
-    MtuLimit,
-    Partition,
-    Plane,
-    Reorder,
-)
+from shoal.node.chaos.impairments.link import Bandwidth, Delay, MtuLimit
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Corrupt, Duplicate, Loss, Reorder
+from shoal.node.chaos.kinds import Kind, Mode, Plane
 from shoal.node.chaos.outside import FaultyPortPublisher, FaultyTelemetry
 from shoal.node.chaos.table import FaultTable
 from shoal.node.interfaces import HostPort, NullPortPublisher, ProgramConnection, RealMachinePortHandle

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Plane
 from shoal.node.datapath.drops import DropReason
 from shoal.node.drivers.firewall import Firewall
 from shoal.node.drivers.machine import LAN_INTERFACE

@@ -9,7 +9,8 @@ import pytest
 
 import shoal
 from shoal.node.chaos.faults import Direction
-from shoal.node.chaos.kinds import Mode, Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Mode, Plane
 from shoal.simulator.world import World
 from tests.shoal.simulator.breaking import fault, fetch, heal, sandbox, serving, two
 from tests.shoal.simulator.play import play

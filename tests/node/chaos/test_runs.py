@@ -3,41 +3,26 @@
 from __future__ import annotations
 
 import math
-import random
 from itertools import groupby
 
 import pytest
 
-from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope, TrafficAttributes
-from shoal.node.chaos.kinds import Bandwidth, Corrupt, Delay, Duplicate, Kind, Loss, MtuLimit, Plane, Reorder
-from shoal.node.chaos.runs import TreatedParts
+from shoal.node.chaos.impairments.link import Bandwidth, Delay, MtuLimit
+from shoal.node.chaos.impairments.selective import Corrupt, Duplicate, Loss, Reorder
+from shoal.node.chaos.kinds import Kind
 from shoal.node.chaos.senders import append_sender_trailer, split_sender_trailer
-from shoal.node.chaos.table import FaultTable
 from shoal.node.wire import vxlan
 from shoal.node.wire.super_frame import cut, segment_count
+from tests.support.fault_tables import OUTER, table_with, treat
 from tests.support.super_frames import HEADERS, MSS, flat, on_a_wire, whole
 
 FRAME = whole(39_500)
-OUTER = 36
-
-
-def table_with(*kinds: Kind) -> FaultTable:
-    table = FaultTable(random.Random(1))
-    for kind in kinds:
-        table.inject_fault(FaultInjectionRequest(kind, Scope(planes=(Plane.DATA,)), 60), 0.0)
-    return table
-
-
-def treat(table: FaultTable, frame: bytes = FRAME) -> TreatedParts:
-    return table.apply_to_frame(
-        frame, TrafficAttributes(Plane.DATA, Direction.OUTGOING, "b", len(frame) + OUTER), 1.0
-    )
 
 
 @pytest.mark.parametrize("kind", [Loss(0.02), Corrupt(0.02), Duplicate(0.02), Reorder(0.02)], ids=repr)
 def test_chance_hits_single_segments_at_its_rate(kind: Kind) -> None:
     table = table_with(kind)
-    treated = [delivery for _ in range(500) for delivery in treat(table)]
+    treated = [delivery for _ in range(500) for delivery in treat(table, FRAME)]
     hit = [part for part, it in treated if it.mode or it.flipped_bit or it.copies > 1 or it.delay_s]
     assert abs(len(hit) - 400) < 5 * math.sqrt(400)
     assert set(hit) <= set(on_a_wire(39_500))
@@ -51,7 +36,7 @@ def test_bursts_of_losses_are_counted_in_segments() -> None:
     lost = [
         it.mode is not None
         for _ in range(1000)
-        for part, it in treat(table)
+        for part, it in treat(table, FRAME)
         for _ in range(segment_count(part))
     ]
     bursts = [len(list(run)) for is_lost, run in groupby(lost) if is_lost]
@@ -61,13 +46,13 @@ def test_bursts_of_losses_are_counted_in_segments() -> None:
 
 def test_a_delay_and_a_wide_mtu_leave_it_whole() -> None:
     table = table_with(Delay(0.5), MtuLimit(OUTER + HEADERS + MSS))
-    assert [(part, it.mode, it.delay_s) for part, it in treat(table)] == [(FRAME, None, 0.5)]
+    assert [(part, it.mode, it.delay_s) for part, it in treat(table, FRAME)] == [(FRAME, None, 0.5)]
     assert [counts.hits for counts in table.fault_counts(1.0)] == [40, 0]
 
 
 def test_a_narrow_mtu_lets_only_the_short_last_segment_pass() -> None:
     table = table_with(MtuLimit(OUTER + HEADERS + MSS - 1))
-    assert [part for part, it in treat(table) if it.mode is None] == FRAME.split_into_frames()[-1:]
+    assert [part for part, it in treat(table, FRAME) if it.mode is None] == FRAME.split_into_frames()[-1:]
     assert table.fault_counts(1.0)[0].hits == 39
 
 

@@ -14,7 +14,10 @@ from shoal.kvstore.follow import list_and_watch_prefix
 from shoal.kvstore.memory import InMemoryEtcd
 from shoal.kvstore.store import Put, Store, Transaction
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import Delay, Mode, Partition, Plane, StalledWatch
+from shoal.node.chaos.impairments.agent import StalledWatch
+from shoal.node.chaos.impairments.link import Delay
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Mode, Plane
 from shoal.node.chaos.store import FaultyStore
 from shoal.node.chaos.table import FaultTable
 from shoal.simulator.loop import VirtualClock, run
@@ -72,7 +75,7 @@ def test_when_requests_are_lost_nothing_is_changed_and_it_fails_at_once(
         before = await put(bench.store, "a")
         bench.cut(direction, mode=mode)
         for operation in operations(bench.store):
-            with pytest.raises(StoreUnavailable, match="cuts this node off"):
+            with pytest.raises(StoreUnavailable, match="cuts this host off"):
                 await operation
         assert bench.clock.now() == 0.0
         assert (await bench.direct.list("")).revision == before

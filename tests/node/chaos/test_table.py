@@ -18,7 +18,8 @@ from shoal.node.chaos.faults import (
     TrafficAttributes,
     peers_cut_off_from,
 )
-from shoal.node.chaos.kinds import BETWEEN_NODES, Mode, Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import BETWEEN_NODES, Mode, Plane
 from shoal.node.chaos.table import FAULTS_MAX, FaultTable
 from shoal.node.errors import Conflict, InvalidParameter, Unavailable
 

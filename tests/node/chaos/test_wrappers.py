@@ -12,7 +12,10 @@ import pytest
 
 from shoal.node.chaos.control import FaultyControlChannel, RpcDroppedByFault
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import Corrupt, Delay, Duplicate, Mode, Partition, Plane, default_planes
+from shoal.node.chaos.impairments.link import Delay
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Corrupt, Duplicate
+from shoal.node.chaos.kinds import Mode, Plane, default_planes
 from shoal.node.chaos.table import FaultTable
 from shoal.node.chaos.underlay import FaultyUnderlay
 from shoal.node.interfaces import Channel, NodeUnreachable

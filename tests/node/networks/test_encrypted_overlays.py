@@ -10,7 +10,11 @@ import pytest
 from shoal.kvstore.store import Delete, Transaction
 from shoal.node.chaos.fast_path_policy import FastPathPolicy
 from shoal.node.chaos.faults import IpProtocol
-from shoal.node.chaos.kinds import Corrupt, MtuLimit, Partition, Plane, StalledWatch
+from shoal.node.chaos.impairments.agent import StalledWatch
+from shoal.node.chaos.impairments.link import MtuLimit
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Corrupt
+from shoal.node.chaos.kinds import Plane
 from shoal.node.datapath.drops import DropReason
 from shoal.node.errors import Failed, InvalidParameter
 from shoal.node.interfaces import Channel

@@ -8,7 +8,9 @@ import json
 import pytest
 
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import Partition, Plane, StalledWatch
+from shoal.node.chaos.impairments.agent import StalledWatch
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Plane
 from shoal.node.errors import Unavailable
 from shoal.simulator.world import World
 from tests.node.plugins.plugins import NOTHING, install, methods, spec, tables

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 
-from shoal.node.chaos.kinds import Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Plane
 from shoal.node.model.container import ContainerSpec
 from shoal.simulator.clients import SimulatedDockerClient
 from shoal.simulator.world import World

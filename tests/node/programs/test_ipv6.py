@@ -7,7 +7,8 @@ import asyncio
 import pytest
 
 from shoal.node.chaos.faults import IpProtocol
-from shoal.node.chaos.kinds import Mode, Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Mode, Plane
 from shoal.node.model.network import NetworkSpec
 from tests.node.programs.containers import sandbox_of
 from tests.shoal.simulator.breaking import fault, serving

@@ -7,7 +7,8 @@ from typing import Any
 from msgspec.structs import replace
 
 from shoal.kvstore.store import Put, Transaction
-from shoal.node.chaos.kinds import Delay, Plane
+from shoal.node.chaos.impairments.link import Delay
+from shoal.node.chaos.kinds import Plane
 from shoal.node.model.member import NodeSpec
 from shoal.node.model.service import LeaderRecord, TaskRecord
 from shoal.node.state import keys

@@ -9,7 +9,8 @@ import msgspec
 import pytest
 
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Plane
 from shoal.node.containers.containers import Containers
 from shoal.node.errors import Unavailable
 from shoal.node.model.container import ContainerSpec, ExecSpec

@@ -1,6 +1,7 @@
 """A node that saves CPU time probes rarely, and yet notices the start and the end of a partition at once."""
 
-from shoal.node.chaos.kinds import Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Plane
 from shoal.simulator.world import World
 from tests.shoal.simulator.breaking import fault
 from tests.shoal.simulator.play import play

@@ -10,7 +10,8 @@ import msgspec
 import pytest
 
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Plane
 from shoal.node.datapath.drops import DropReason
 from shoal.simulator.world import World
 from tests.shoal.simulator.play import address_of, overlay, play, reaches, run, settle, start, swarm_keys

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from shoal.node.chaos.kinds import Mode, Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Mode, Plane
 from shoal.node.errors import InvalidParameter
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.injections import fault_injection_requests

@@ -8,7 +8,9 @@ import json
 import pytest
 
 import shoal
-from shoal.node.chaos.kinds import BETWEEN_NODES, Delay, Flows, Loss, Mode, Plane
+from shoal.node.chaos.impairments.link import Delay
+from shoal.node.chaos.impairments.selective import Loss
+from shoal.node.chaos.kinds import BETWEEN_NODES, Flows, Mode, Plane
 from shoal.node.swarm.reachability import PeerReachability
 from shoal.simulator.world import World
 from tests.node.forming.test_data_path import close

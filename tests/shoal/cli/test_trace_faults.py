@@ -8,7 +8,9 @@ from shoal.cli.packet_trace import ClusterCapture, PacketHopCollector, path_of_p
 from shoal.cli.trace_text import format_path
 from shoal.cluster.capture.probe import Probe
 from shoal.node.chaos.faults import Fault, Scope
-from shoal.node.chaos.kinds import Delay, Partition, Plane
+from shoal.node.chaos.impairments.link import Delay
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.wire import ethernet, tcp
 from tests.support.hops import CLIENT, SERVER, seen, segment

@@ -17,7 +17,7 @@ from shoal.cluster.live import node_processes
 from shoal.cluster.record import Cluster, NodeEntry
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import Partition
+from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.table import FaultTable
 from shoal.node.config import NodeConfig
 from shoal.node.edge.clock import SystemClock

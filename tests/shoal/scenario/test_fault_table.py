@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-import re
-
 import pytest
-from click.testing import CliRunner
 
-from shoal.cli.commands.chaos import command
 from shoal.node.chaos.faults import Fault
 from shoal.node.chaos.table import ActiveFault
 from shoal.scenario.files.load import parse
@@ -16,25 +12,13 @@ from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.fault_steps import FAULT_STEPS
 from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.step import FaultStep, with_default_id
-
-
-def step_of(line: str, monkeypatch: pytest.MonkeyPatch) -> FaultStep:
-    injected: list[FaultStep] = []
-    monkeypatch.setattr(
-        "shoal.cli.fault_injection.inject_and_print_fault", lambda _, step, **__: injected.append(step)
-    )
-    done = CliRunner().invoke(command, line, catch_exceptions=False)
-    assert done.exit_code == 0, done.output
-    return injected[0]
+from tests.support.fault_examples import examples_of, step_of
 
 
 @pytest.mark.parametrize("row", [row for row in FAULT_STEPS if row.command])
-def test_each_example_gives_a_step_of_its_row(row: type[FaultStep], monkeypatch: pytest.MonkeyPatch) -> None:
-    assert row.command is not None
-    examples = re.findall(r"shoal chaos (.*?)(?:  .*)?$", row.command.help, re.MULTILINE)
-    assert examples
-    for example in examples:
-        step = step_of(example, monkeypatch)
+def test_each_example_gives_a_step_of_its_row(row: type[FaultStep]) -> None:
+    assert examples_of(row)
+    for step in examples_of(row):
         assert type(step) is row
         step.to_impairment()
 
@@ -53,10 +37,8 @@ def test_each_example_gives_a_step_of_its_row(row: type[FaultStep], monkeypatch:
         ("flows", "flows-kept", "connection tracking keeps removed containers"),
     ],
 )
-def test_command_file_and_node_agree(
-    line: str, keys: str, text: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    step = step_of(f"{line} --on node-1", monkeypatch)
+def test_command_file_and_node_agree(line: str, keys: str, text: str) -> None:
+    step = step_of(f"{line} --on node-1")
     (read,) = parse(f"title: t\ntimeline: [{{at: 0s, for: 30s, on: [node-1], do: {keys}}}]").timeline
     assert read == with_default_id(step, 0)
     assert describe_step(step) == f"{text} on node-1 for 30s"

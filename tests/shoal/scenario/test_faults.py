@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from shoal.node.chaos.faults import Direction
-from shoal.node.chaos.kinds import Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Plane
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.model import Scenario

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import shoal
-from shoal.node.chaos.kinds import Loss
+from shoal.node.chaos.impairments.selective import Loss
 from shoal.node.edge.grpc.messages import injection
 from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
 from shoal.scenario.files.load import ScenarioError, parse

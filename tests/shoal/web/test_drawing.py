@@ -10,7 +10,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from shoal.node.chaos.faults import Fault, Scope
-from shoal.node.chaos.kinds import Loss
+from shoal.node.chaos.impairments.selective import Loss
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.model.overview import ContainerOverview, HostOverview, NetworkOverview, Overview
 from shoal.report.run_page import run_page_data

@@ -10,7 +10,8 @@ import pytest
 from playwright.sync_api import expect
 
 from shoal.node.chaos.faults import Fault, Scope
-from shoal.node.chaos.kinds import Loss, Partition
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Loss
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.model.overview import ContainerOverview, HostOverview, NetworkOverview, Overview
 from shoal.scenario.results.result import Result

@@ -10,7 +10,7 @@ import pytest
 
 from shoal.node.chaos.changes import FaultChange
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import Partition
+from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.datapath.segment import Port, Segment
 from shoal.node.edge.grpc.inspection import OBSERVERS_MAX
 from shoal.node.errors import InvalidParameter, NotFound, Unavailable

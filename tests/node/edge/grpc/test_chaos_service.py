@@ -8,7 +8,9 @@ import grpc
 import pytest
 
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, IpProtocol, Scope
-from shoal.node.chaos.kinds import ClockSkew, Flows, Mode, Partition, Plane
+from shoal.node.chaos.impairments.agent import ClockSkew
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.kinds import Flows, Mode, Plane
 from shoal.node.chaos.table import FaultCount
 from shoal.node.errors import Conflict, Failed, Forbidden, TimedOut, Unavailable
 from shoal.node.model.container import ContainerRecord, ContainerSpec, ContainerState

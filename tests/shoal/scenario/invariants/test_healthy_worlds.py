@@ -5,7 +5,9 @@ from __future__ import annotations
 import pytest
 
 from shoal.node.chaos.faults import FaultInjectionRequest, Scope
-from shoal.node.chaos.kinds import Duplicate, Loss, Partition, Plane
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Duplicate, Loss
+from shoal.node.chaos.kinds import Plane
 from shoal.simulator.world import World
 from tests.node.networks.test_swarm_rules import cameras
 from tests.shoal.scenario.invariants.watched import violations

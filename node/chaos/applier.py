@@ -1,0 +1,62 @@
+"""Holds the state of one active fault."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from .faults import Fault, TrafficAttributes
+
+LINKS_MAX = 4096
+"""The most links for which one fault keeps state; the oldest is evicted."""
+
+LinkKey = tuple[str, str, tuple[str, ...]]
+"""Plane, direction, and peer or containers: they identify one direction of one link."""
+
+
+class FaultApplier:
+    """Holds an active fault, with its counters and per-link state.
+
+    ``matched`` counts the traffic in the fault's scope, and ``hits`` the traffic that the fault has affected.
+    """
+
+    def __init__(self, fault: Fault, number: int, sent_at: Callable[[float], float]) -> None:
+        self.sent_at = sent_at
+        """Given the current time, returns when the frame that is being forwarded left its container."""
+        self.fault = fault
+        self.number = number
+        self.hits = self.own_hits = 0
+        self.matched = self.own_matched = 0
+        self.unread = ""
+        """Why a fault of calls could not read or hit some calls in its scope."""
+        self.dropped_peers: set[str] = set()
+        """The members that the node has stopped using because of this fault."""
+        self._links: dict[LinkKey, float] = {}
+        """Per-link state: when the last packet is due, or whether a loss burst is in progress."""
+
+    def count_fault_hit(self, *, is_own: bool, times: int = 1) -> None:
+        """Record that the fault has taken effect ``times`` more times.
+
+        This is for effects that the caller applies itself, such as clock skew. ``is_own`` is True if the
+        fault affected the node itself rather than one of its containers.
+        """
+        self.hits += times
+        self.matched += times
+        self.own_hits += is_own * times
+        self.own_matched += is_own * times
+
+    def link_state(self, traffic: TrafficAttributes) -> float:
+        """Return what the fault has stored for this traffic's link and direction, or else 0."""
+        return self._links.get(self._link_key(traffic), 0.0)
+
+    def store_link_state(self, traffic: TrafficAttributes, state: float) -> None:
+        """Remember a number for this traffic's link and direction."""
+        link = self._link_key(traffic)
+        if link not in self._links and len(self._links) >= LINKS_MAX:
+            del self._links[next(iter(self._links))]
+        self._links[link] = state
+
+    def _link_key(self, traffic: TrafficAttributes) -> LinkKey:
+        if not traffic.names:
+            return traffic.plane, traffic.direction, (traffic.peer,)
+        other = traffic.to[:1] if self.fault.scope.selects_containers_and_peers else ()
+        return traffic.plane, traffic.direction, (traffic.node, traffic.names[0], *other)

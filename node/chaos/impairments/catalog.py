@@ -1,0 +1,16 @@
+"""Lists the kinds of fault."""
+
+from __future__ import annotations
+
+from inspect import isabstract
+
+from ..kinds import Kind
+from . import agent, calls, link, partition, selective
+
+KINDS: dict[str, type[Kind]] = {
+    name: kind
+    for module in (partition, selective, link, calls, agent)
+    for name, kind in vars(module).items()
+    if isinstance(kind, type) and issubclass(kind, Kind) and not isabstract(kind)
+}
+"""Each kind by the name of its class, which is also the name of its message in chaos.proto."""

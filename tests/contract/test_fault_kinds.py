@@ -1,0 +1,73 @@
+"""Every kind of fault is complete, and does what its class declares. A new kind needs no line here."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from shoal.node.chaos.effects import CombinedFaultEffect
+from shoal.node.chaos.faults import Fault, FaultInjectionRequest, Scope
+from shoal.node.chaos.impairments.catalog import KINDS
+from shoal.node.chaos.impairments.packet_fault import Harm, PacketFault
+from shoal.node.chaos.kinds import Kind, default_planes
+from shoal.node.chaos.table import ActiveFault
+from shoal.node.edge.grpc import messages
+from shoal.node.wire.super_frame import cut
+from tests.support.fault_examples import EXAMPLE_KINDS
+from tests.support.fault_tables import table_with, treat
+from tests.support.super_frames import whole
+
+PACKET_FAULTS = [kind for kind in EXAMPLE_KINDS if isinstance(kind, PacketFault)]
+SUPER_FRAMES = [whole(segments * 1448, mss=1448) for segments in (40, 3, 17, 2, 41)] * 10
+
+
+class SameChances(random.Random):
+    """Draws no number for the bit to flip, so that the order of draws does not change who is hit."""
+
+    def randrange(self, *_) -> int:
+        return 0
+
+
+def harm_of(effect: CombinedFaultEffect) -> set[Harm]:
+    done = {
+        Harm.DROPS: effect.mode is not None,
+        Harm.DAMAGES: effect.flipped_bit is not None,
+        Harm.COPIES: effect.copies > 1,
+        Harm.DELAYS: effect.delay_s > 0,
+    }
+    return {harm for harm in Harm if done[harm]}
+
+
+def harm_to_each_segment(kind: Kind, frames: list[bytes]) -> list[set[Harm]]:
+    table = table_with(kind, rng=SameChances(1))
+    return [harm_of(effect) for frame in frames for part, effect in treat(table, frame) for _ in cut(part)]
+
+
+def test_every_kind_has_a_step_and_is_in_the_catalog() -> None:
+    assert {type(kind).__name__ for kind in EXAMPLE_KINDS} == set(KINDS)
+
+
+@pytest.mark.parametrize("kind", EXAMPLE_KINDS, ids=repr)
+def test_it_reaches_a_live_host_and_is_listed(kind: Kind) -> None:
+    request = FaultInjectionRequest(kind, Scope(planes=default_planes(kind)), 1.0)
+    assert messages.injection(messages.fault_injection_to_protobuf(request)) == request
+    listed = ActiveFault(Fault("a", kind, request.scope, 0.0, 1.0), 1.0, 0)
+    assert messages.parse_active_fault(messages.active_fault_to_protobuf(listed)) == listed
+
+
+@pytest.mark.parametrize("kind", PACKET_FAULTS, ids=repr)
+def test_bulk_tcp_fares_the_same_in_super_frames_and_in_single_segments(kind: PacketFault) -> None:
+    segments = [segment for frame in SUPER_FRAMES for segment in frame.split_into_frames()]
+    assert harm_to_each_segment(kind, SUPER_FRAMES) == harm_to_each_segment(kind, segments)
+
+
+@pytest.mark.parametrize("kind", PACKET_FAULTS, ids=repr)
+def test_it_does_the_harm_that_it_declares(kind: PacketFault) -> None:
+    assert set().union(*harm_to_each_segment(kind, SUPER_FRAMES)) == set(kind.harm)
+
+
+@pytest.mark.parametrize("kind", PACKET_FAULTS, ids=repr)
+def test_it_says_if_it_stops_all_traffic(kind: PacketFault) -> None:
+    harms = harm_to_each_segment(kind, [bytes(30)] * 100)
+    assert kind.stops_all_traffic(0.0, 1.0) == all(Harm.DROPS in harm for harm in harms)
