@@ -1,15 +1,16 @@
 """Writes the reference of scenario files from their JSON schema: python docs/reference.py.
 
 The texts are the docstrings in shoal/scenario/schema/. A key without one is an error.
+Keys that several steps share are described once, above those steps.
 """
 
 from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 ROOT = Path(__file__).resolve().parents[1]
 SCHEMA = ROOT / "shoal" / "scenario" / "scenario.schema.json"
@@ -33,12 +34,42 @@ STEPS = """\
 
 Each entry of `timeline` is a step, such as `{do: heal, at: 5s}`. `do` names its kind. All steps have:
 """
-FAULTS = """\
-## Steps for faults
+REQUIRED = "**required**"
+OPERATIONS = "The commands for [the operations of the `model`](workloads.md#workloads)."
+TYPES = {"string": "text", "boolean": "boolean", "integer": "integer", "number": "number"}
+TITLES = {"ScenarioCommand": "Operation"}
+"""The anchor `command` belongs to the step of that name."""
+SHARES_KEYS_WITH = {"ScenarioService": "ScenarioContainer", "ExpectStep": "ScenarioTraffic"}
 
-These steps inject the [faults](../cluster/faults.md) of `shoal chaos`. Each of them accepts these keys:
-"""
-TYPES = {"string": "text", "boolean": "true or false", "integer": "integer", "number": "number"}
+
+class StepGroup(NamedTuple):
+    """A section of the page. ``includes`` gets the keys of a step, which joins the last group that fits."""
+
+    title: str
+    introduction: str
+    includes: Callable[[Schema], bool]
+
+
+GROUPS = (
+    StepGroup("General steps", "", lambda keys: True),
+    StepGroup("Kills, pauses and restarts", "These steps share their targets:", lambda keys: "pick" in keys),
+    StepGroup("Steps for containers and networks", "These steps share a key:", lambda keys: "fails" in keys),
+    StepGroup(
+        "Steps for the swarm",
+        "Besides [`fails`](#steps-for-containers-and-networks), these steps have:",
+        lambda keys: "fails" in keys and "default" in keys.get("on", {}),
+    ),
+    StepGroup(
+        "Steps for faults",
+        "These steps inject the [faults](../cluster/faults.md) of `shoal chaos`, and share these keys:",
+        lambda keys: "planes" in keys,
+    ),
+    StepGroup(
+        "Faults of single calls",
+        "List the clients in `containers`. Besides [the keys of all faults](#steps-for-faults), these have:",
+        lambda keys: "planes" in keys and "request" in keys,
+    ),
+)
 
 
 def page(schema: Schema) -> str:
@@ -46,22 +77,14 @@ def page(schema: Schema) -> str:
     known = schema["$defs"]
     top = _resolve_reference(schema, known)
     steps = [_resolve_reference(step, known) for step in top["properties"]["timeline"]["items"]["anyOf"]]
-    faults = [step for step in steps if "planes" in step["properties"]]
-    others = [step for step in steps if step not in faults]
-    of_all, of_faults = _shared_keys(steps), _shared_keys(faults)
+    parts = {child["title"]: child for child in _nested_objects(top, known) if child not in steps}
 
     blocks = [HEAD, _key_table(top, list(top["properties"]), known)]
-    for part in {
-        child["title"]: child for child in _nested_objects(top, known) if child not in steps
-    }.values():
-        blocks += [
-            f"## {_title(part)}",
-            _description(part),
-            _key_table(part, list(part["properties"]), known),
-        ]
-    blocks += [STEPS, _key_table(steps[0], of_all, known), *_step_sections(others, of_all, known)]
-    blocks += [FAULTS, _key_table(faults[0], [key for key in of_faults if key not in of_all], known)]
-    blocks += _step_sections(faults, of_faults, known)
+    for part in parts.values():
+        blocks += [f"## {_title(part)}", *_section_body(part, list(part["properties"]), known)]
+    blocks += [STEPS, _key_table(steps[0], _shared_keys(steps), known)]
+    for group in GROUPS:
+        blocks += _group_section(group, steps, known)
     return "\n\n".join(block.strip() for block in blocks if block) + "\n"
 
 
@@ -86,16 +109,52 @@ def _shared_keys(steps: Sequence[Schema]) -> list[str]:
     return [key for key in keys if all(step["properties"].get(key) == keys[key] for step in steps)]
 
 
-def _step_sections(steps: Sequence[Schema], shared: Sequence[str], known: Schema) -> Iterator[str]:
-    named = {step["properties"]["do"]["enum"][0]: step for step in steps}
-    yield " · ".join(f"[`{name}`](#{name})" for name in named)
+def _groups_of(step: Schema) -> list[StepGroup]:
+    return [group for group in GROUPS if group.includes(step["properties"])]
+
+
+def _group_section(group: StepGroup, steps: Sequence[Schema], known: Schema) -> Iterator[str]:
+    members = [step for step in steps if _groups_of(step)[-1] is group]
+    shared = _shared_keys(members)
+    wider = next((other for other in reversed(_groups_of(members[0])) if other is not group), group)
+    described_above = _shared_keys([step for step in steps if wider in _groups_of(step)])
+    named = {step["properties"]["do"]["enum"][0]: step for step in members}
+    yield from (f"## {group.title}", " · ".join(f"[`{name}`](#{name})" for name in named), group.introduction)
+    yield _key_table(members[0], [key for key in shared if key not in described_above], known)
     for name, step in named.items():
-        own = [key for key in step["properties"] if key not in ("do", *shared)]
-        yield from (f"### {name}", _description(step), _key_table(step, own, known))
+        yield f"### {name}"
+        yield from _section_body(
+            step, [key for key in step["properties"] if key not in ("do", *shared)], known
+        )
+
+
+def _section_body(part: Schema, keys: Sequence[str], known: Schema) -> Iterator[str]:
+    """Yield the description and the keys. Required keys that the description explains need no table."""
+    text = _description(part)
+    if other := known.get(SHARES_KEYS_WITH.get(part["title"], "")):
+        shared = _shared_keys([part, other])
+        text += f" The keys {_names(shared)} are described under {_link(other)}."
+        keys = [key for key in keys if key not in shared]
+    table = _key_table(part, keys, known)
+    if keys and all(key in part["required"] and f"`{key}`" in text for key in keys):
+        typed = (f"`{key}` ({_format_type(part['properties'][key], known)})" for key in keys)
+        yield f"{text} **Required:** {', '.join(typed)}."
+    else:
+        yield from (text, table)
+
+
+def _names(keys: Sequence[str]) -> str:
+    return ", ".join(f"`{key}`" for key in keys)
 
 
 def _title(part: Schema) -> str:
-    return re.sub(r"(?<=.)(?=[A-Z])", " ", part["title"].removeprefix("Scenario")).capitalize()
+    words = re.sub(r"(?<=.)(?=[A-Z])", " ", part["title"].removeprefix("Scenario"))
+    return TITLES.get(part["title"], words.capitalize())
+
+
+def _link(part: Schema) -> str:
+    title = _title(part).lower()
+    return f"[{title}](#{title.replace(' ', '-')})"
 
 
 def _description(node: Schema) -> str:
@@ -103,14 +162,29 @@ def _description(node: Schema) -> str:
 
 
 def _key_table(part: Schema, keys: Sequence[str], known: Schema) -> str:
-    rows = []
+    """Return a table of the keys, or a list item if there is only one."""
+    rows = list(_key_rows(part, keys, known))
+    if len(rows) == 1:
+        name, kind, default, meaning = rows[0]
+        detail = default if default in ("", REQUIRED) else f"default {default}"
+        return f"* {name} ({', '.join(filter(None, (kind, detail)))}): {meaning}"
+    lines = (f"| {' | '.join(row)} |" for row in rows)
+    return "\n".join(["| key | type | default | meaning |", "|---|---|---|---|", *lines]) if rows else ""
+
+
+def _key_rows(part: Schema, keys: Sequence[str], known: Schema) -> Iterator[tuple[str, str, str, str]]:
+    """Yield the cells for each key, the required keys first. A workload's operations share the last row."""
+    types = {key: _format_type(part["properties"][key], known) for key in keys}
+    operations = [key for key in keys if _link(known["ScenarioCommand"]) in types[key]]
     for key in sorted(keys, key=lambda key: key not in part["required"]):
         node = part["properties"][key]
         if "description" not in node:
             raise ValueError(f"the key {key} of {part['title']} needs a docstring")
-        default = "**required**" if key in part["required"] else _format_default(node.get("default"))
-        rows.append(f"| `{key}` | {_format_type(node, known)} | {default} | {_description(node)} |")
-    return "\n".join(["| key | type | default | meaning |", "|---|---|---|---|", *rows]) if rows else ""
+        if key not in operations:
+            default = REQUIRED if key in part["required"] else _format_default(node.get("default"))
+            yield f"`{key}`", types[key], default, _description(node)
+    if operations:
+        yield _names(operations), types[operations[0]], "", OPERATIONS
 
 
 def _format_default(value: object) -> str:
@@ -121,8 +195,7 @@ def _format_default(value: object) -> str:
 
 def _format_type(node: Schema, known: Schema) -> str:
     if "$ref" in node and "properties" in (node := _resolve_reference(node, known)):
-        title = _title(node).lower()
-        return f"[{title}](#{title.replace(' ', '-')})"
+        return _link(node)
     if "discriminator" in node:
         return "[step](#steps)"
     if "anyOf" in node:

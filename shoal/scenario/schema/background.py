@@ -29,16 +29,15 @@ class ScenarioCommand(Struct, frozen=True, kw_only=True):
     """The command that performs a workload operation, with regular expressions that interpret its output."""
 
     command: tuple[str, ...] | str
-    """The program and its arguments, or a statement to send to the workload's `client` program. Shoal fills
-    in the placeholders `{value}`, `{old}`, `{key}` and `{client}`."""
+    """The program and its arguments, or a statement for `client`. Shoal fills in `{value}`, `{old}`, `{key}`
+    and `{client}`."""
     ok: str = ""
-    """The operation counts as confirmed if the command exits with 0 and its output matches this pattern."""
+    """This pattern in the output confirms the operation, if the exit code is 0."""
     failed: str = ""
-    """If the output matches this pattern, the operation is known to have had no effect."""
+    """This pattern in the output means that the operation had no effect."""
     values: str = ""
-    """A pattern that extracts the values from the output of a read. Each match is one value; if the pattern
-    has a group, only the group is used. If nothing matches, the read counts as empty, provided that the
-    output is blank or matches the `ok` pattern."""
+    """Each match in a read's output, or its group, is one value. Without a match, the read is empty if the
+    output is blank or matches `ok`."""
 
     @property
     def command_words(self) -> tuple[str, ...]:
@@ -52,11 +51,8 @@ class ScenarioClient(Struct, frozen=True, kw_only=True):
     command: tuple[str, ...]
     """The program and its arguments."""
     echo: str = ""
-    """A statement that makes the client print `{mark}` on a line, to mark the end of a reply.
-
-    Without `echo`, each reply is one line. Shoal knows the statement for psql, mariadb, mysql, redis-cli and
-    valkey-cli.
-    """
+    """A statement that prints `{mark}` on a line, to end a reply. Shoal knows it for common database shells.
+    Without it, each reply is one line."""
 
     @property
     def database_client_preset(self) -> DatabaseClientPreset:
@@ -74,7 +70,7 @@ class ScenarioSetup(Struct, frozen=True, kw_only=True):
     command: tuple[str, ...]
     """The program and its arguments."""
     within: Seconds = seconds(30.0)
-    """How long Shoal keeps retrying the command if it does not exit with code 0."""
+    """How long Shoal retries the command until it exits with 0."""
 
 
 Command: TypeAlias = tuple[str, ...] | str | ScenarioCommand | None
@@ -95,53 +91,44 @@ else:
 
 
 class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
-    """Sends a request at a regular interval.
-
-    If you set `model`, the entry is a workload instead: clients run your read and write commands, and Shoal
-    checks the results.
-    """
+    """Sends a request at a regular interval or, with `model`, runs a workload."""
 
     source: str | tuple[str, ...] = msgspec.field(name="from")
     """The container that sends the requests. A workload can have a list of containers."""
     to: str = ""
-    """The target of the requests: a container, a service, or any name or address. With `system`, it is the
-    server, and by default each client uses the server in its own container."""
+    """A container, service, name or address. With `system`, the default is the server in each client's own
+    container."""
     every: Seconds | None = None
-    """The minimum time between two requests. The default is 1s. In a workload, the interval applies to each
-    client, and defaults to 100ms. With a long-running `client` program, it defaults to 5ms. For the
-    transactions of a ready client, it defaults to 20ms.
-    On virtual time, a workload without this key is slower, and makes its operations in bursts."""
+    """The minimum time between two requests of a client. The default is 1s, or 100ms in a workload, 5ms with
+    `client`, and 20ms for a ready client's transactions. On virtual time, workloads default to a lower
+    rate."""
     kind: Literal["ping", "resolve", "fetch"] = "ping"
-    """The kind of request to send: a ping, a DNS query (`resolve`), or an HTTP request (`fetch`)."""
+    """An HTTP request (`fetch`), a ping, or a DNS query (`resolve`)."""
     method: Method | None = None
-    """The HTTP method for `fetch`. The default is POST if there is a `body`, and GET otherwise."""
+    """The HTTP method; by default GET, or POST with a `body`."""
     body: str | None = None
     """The body of the HTTP request. It is sent as JSON if it begins with `{` or `[`, else as a form."""
     status: Statuses | None = None
-    """The expected HTTP status, or a list of them. By default, any status below 400 is a success."""
+    """The expected HTTP status; by default any below 400."""
     timeout: Seconds | None = None
-    """How long to wait for a response. A request that times out counts as failed, while a workload operation
-    that times out has an unknown outcome. The default is 1s, or 2s for a workload."""
+    """After this time, a request has failed, and a workload's operation is unknown. The default is 1s, or 2s
+    for a workload."""
     may_lose: int | str | None = None
-    """How many requests may fail without failing the run, as a number or as a percentage such as `5%`. By
-    default there is no limit."""
+    """How many requests may fail, such as `3` or `5%`; by default any number."""
     latency: dict[str, Seconds] = {}
-    """Upper limits for latency percentiles, such as `{p95: 300ms}`. The percentiles are computed over all
-    requests of this entry, and the run fails if a limit is exceeded."""
+    """Upper limits for the latency percentiles of all requests, such as `{p95: 300ms}`."""
     model: ModelName = ""
-    """Turns this entry into a workload that tests the given data type. Clients run your commands for its
-    operations, and Shoal judges the resulting history."""
+    """The data type that the workload tests."""
     system: SystemName = ""
     """Runs the workload with Shoal's ready client for this system, in place of your commands."""
     consistency: str | None = None
     """The guarantee that a ready client asks its system for. Each system has its own values."""
     port: int | None = None
-    """The TCP port of a ready client's server. The default is the system's usual port."""
+    """The server's TCP port for a ready client; by default the usual port."""
     user: str | None = None
-    """The user of a ready client. The default comes from the server's variables, such as POSTGRES_USER."""
+    """A ready client's user; by default from the server's variables."""
     password: str | None = None
-    """The password or token of a ready client. The default comes from the server's variables, such as
-    POSTGRES_PASSWORD."""
+    """A ready client's password or token; by default from the server's variables."""
     database: str | None = None
     """The database in which a ready client creates its table or collection."""
     clients: int | None = None
@@ -151,18 +138,16 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     """The number of further clients in each container that only read. They go on while writes hang. The
     default is 0."""
     client: tuple[str, ...] | ScenarioClient | None = None
-    """A long-running client program, such as `psql`. Shoal then sends each operation to the program's stdin,
-    instead of starting a new command."""
+    """A long-running program, such as `psql`, that gets the operations on its stdin."""
     keys: int | None = None
-    """How many different keys the workload uses at a time for the `{key}` placeholder. The default for
-    list-append is 5. A register workload can also use several keys, and has 3 with `system`."""
+    """How many values of `{key}` are in use at a time. The default is 5 for list-append, and 3 for registers
+    with `system`."""
     appends: int | None = None
-    """How many appends a list-append workload makes to a key before it uses a new key. The default is 32."""
+    """How many appends list-append makes to each key; by default 32."""
     pause: Seconds | None = None
     """The longest random pause between two statements of a transaction; by default 0s."""
     isolation: Level | None = None
-    """The isolation level that a list-append workload checks your system against. The default is
-    serializable."""
+    """The isolation level that list-append checks; by default serializable."""
     recovery: Seconds | None = None
     """The run fails unless a write succeeds within this time after the last fault."""
     reads: float | None = None
@@ -171,16 +156,12 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     The default is 0.5, or 0.05 with the model `log`. By default, a set is read only at the end.
     """
     settle: Seconds | None = None
-    """How long the traffic may take to work again after the timeline.
-
-    At the end of a workload, Shoal keeps reading to look for missing writes. If none of them appears for this
-    long, they count as lost. The default is the scenario's `settle`, or 30s.
-    """
+    """How long after the timeline the traffic may take to work again, and how long the final reads wait for a
+    missing write. The default is the scenario's `settle`."""
     may_stay_broken: bool = False
-    """With true, this traffic need not work again after the faults."""
+    """This traffic need not work again after the faults."""
     may_differ: bool | None = None
-    """If true, the replicas that the workload's containers read from need not agree at the end. It is enough
-    that one final read contains all writes."""
+    """The replicas need not agree at the end, if one final read contains all writes."""
 
     @property
     def source_containers(self) -> tuple[str, ...]:
@@ -295,14 +276,12 @@ class ScenarioWatch(Struct, frozen=True, kw_only=True):
     command: tuple[str, ...]
     """The program and its arguments. The last line of its output is the watch's answer."""
     pattern: str = ""
-    """A regular expression that extracts the answer from the output. The answer is the first match or, if the
-    expression has a group, the text that the group matched."""
+    """A regular expression whose first match, or its group, becomes the answer."""
     every: Seconds = seconds(1.0)
-    """The time from one run of the command to the next."""
+    """The time between two runs."""
     timeout: Seconds = seconds(5.0)
     """After this time, the container counts as having given no answer."""
     same_at_end: bool = False
-    """With true, all running containers must give the same answer at the end of the run. They have the
-    scenario's recovery time (`settle`) to reach agreement."""
+    """All running containers must give the same answer within `settle` after the timeline."""
     never_falls: bool = False
-    """With true, the answer must be a number, and the run fails if it ever decreases in a container."""
+    """Each container's answer must be a number that never decreases."""

@@ -17,8 +17,8 @@ class CallFaultStep(FaultStep, frozen=True, kw_only=True):
     request: str
     """The kind of call, such as `POST`, `POST /orders/*`, `RPUSH` or `INSERT notes`. `*` selects all calls
     except those that only set up a connection, also in protocols that Shoal cannot read."""
-    skip: Annotated[int, ChaosCliParameter("Spare this many matching calls first, on each node.")] = 0
-    times: Annotated[int, ChaosCliParameter("Hit at most this many calls on each node; 0 is no limit.")] = 0
+    skip: Annotated[int, ChaosCliParameter("Spare this many matching calls first, on each host.")] = 0
+    times: Annotated[int, ChaosCliParameter("Hit at most this many calls on each host; 0 is no limit.")] = 0
     outside: Annotated[
         bool, ChaosCliParameter("Hit the calls that the containers receive from outside the cluster.")
     ] = False
@@ -36,10 +36,10 @@ class CallFaultStep(FaultStep, frozen=True, kw_only=True):
 
 
 class LoseReplyStep(CallFaultStep, tag="lose-reply", frozen=True, kw_only=True):
-    """Delivers a request to the server, but gives the client a TCP reset instead of the reply.
+    """Delivers a request, but gives the client a TCP reset instead of the reply.
 
-    List the clients in `containers`. Without `times`, only one in two matching requests loses its reply, so
-    that a retry succeeds. Without `times` and `skip`, `request` can also be any word near a request's start.
+    Without `times`, only every second matching request loses its reply, so that a retry succeeds. Without
+    `times` and `skip`, `request` can also be any word near a request's start.
     """
 
     partly: Annotated[
@@ -62,10 +62,7 @@ class LoseReplyStep(CallFaultStep, tag="lose-reply", frozen=True, kw_only=True):
 
 
 class LoseRequestStep(CallFaultStep, tag="lose-request", frozen=True, kw_only=True):
-    """Resets a connection in place of a request, which the server never executes.
-
-    List the clients in `containers`.
-    """
+    """Resets a connection in place of a request, which the server never executes."""
 
     silent: Annotated[
         bool, ChaosCliParameter("The client hears nothing, and gets its reset when the fault ends.")
@@ -85,10 +82,7 @@ class LoseRequestStep(CallFaultStep, tag="lose-request", frozen=True, kw_only=Tr
 
 
 class HoldReplyStep(CallFaultStep, tag="hold-reply", frozen=True, kw_only=True):
-    """Delivers a request, but withholds the reply and all that follows it until the fault ends.
-
-    List the clients in `containers`.
-    """
+    """Delivers a request, but withholds the reply and all that follows it until the fault ends."""
 
     until_next_request: Annotated[
         bool, ChaosCliParameter("Deliver each reply with the next request, so the client stays one behind.")
@@ -108,9 +102,9 @@ class HoldReplyStep(CallFaultStep, tag="hold-reply", frozen=True, kw_only=True):
 
 
 class AnswerStep(CallFaultStep, tag="answer", frozen=True, kw_only=True):
-    """Answers an HTTP/1 request in place of the server, which never gets it.
+    """Answers an HTTP/1 request with a `status` from 200 to 599. The server never gets the request.
 
-    List the clients in `containers`. The answer has no body, and closes the connection.
+    The answer has no body, and closes the connection.
     """
 
     status: int
@@ -130,10 +124,7 @@ class AnswerStep(CallFaultStep, tag="answer", frozen=True, kw_only=True):
 
 
 class DelayCallStep(CallFaultStep, tag="delay-call", frozen=True, kw_only=True):
-    """Delays a request, and all that follows it on its connection.
-
-    List the clients in `containers`.
-    """
+    """Holds a request and all that follows on its connection for `delay`, or until the fault ends."""
 
     delay: Seconds
     """How long the request waits. It is sent earlier if the fault ends."""

@@ -30,23 +30,17 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     """Faults at random times. The seed determines the time, kind, target and duration of each fault."""
 
     nodes: tuple[str, ...] = ()
-    """The target nodes. Give either these or `containers`."""
+    """The target hosts. Give either these or `containers`."""
     containers: tuple[str, ...] = ()
     """The target containers."""
     kinds: tuple[ChaosKind, ...] = msgspec.field(name="do", default=("auto",))
-    """The kinds of fault to draw from.
-
-    `auto` selects Shoal's default mix of faults, the common recipe. The recipe also waits for a successful
-    write between faults, and varies the workload. `partition` cuts some targets off from the others, and
-    `one-way` drops only what they send. `kill` kills a target, and starts it again later. `lose-files`
-    replaces a container by a new container without its files. `slow-disk`, `full-disk` and `failing-disk`
-    are the three forms of the `disk` step. `power-failure` and `crash-point` are kills with `power` or with a
-    random `point`. `ring` and `bridge` are the two shapes of the `partition` step. Every other kind acts like
-    the step of the same name.
-    """
+    """The kinds of fault to choose from. The default, `auto`, is the common recipe. Most kinds are the steps
+    of the same name. `partition` cuts some targets off, `one-way` drops only what they send, and `ring` and
+    `bridge` are shapes of a partition. A killed target starts again later. `power-failure` and `crash-point`
+    are kills with `power` or a random `point`, `lose-files` is a restart with `loses_files`, and the `-disk`
+    kinds are forms of the `disk` step."""
     without: tuple[RecipeKind, ...] = ()
-    """The kinds of fault to leave out of the default mix (the common recipe). List the faults that your
-    system does not claim to survive."""
+    """The kinds of fault to leave out of the common recipe."""
     also: tuple[DiskErrorKind, ...] = msgspec.field(name="with", default=())
     """The kinds of fault to add to the common recipe."""
     disk: DiskModel | None = None
@@ -59,19 +53,17 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     begins: Seconds = msgspec.field(name="from", default_factory=lambda: Seconds(0.0))
     """No fault begins before this time."""
     until: Seconds | None = None
-    """The time by which all random faults must have ended. The default is the scenario's `lasts` if that is
-    set, and otherwise 15s after `from`. With the default mix of faults, time spent waiting for a successful
-    write does not count towards this limit."""
+    """When all random faults must have ended; by default at `lasts`, or else 15s after `from`. The common
+    recipe's waits for a write do not count."""
     pick: tuple[Pick, ...] | None = None
-    """How many targets a kill, pause or restart hits. The seed chooses an entry from this list. By default, a
-    fault hits one target. In the default mix of faults (the common recipe), it can hit any number."""
+    """How many targets a kill, pause or restart may hit; by default one, or any number in the common
+    recipe."""
     command: tuple[str, ...] = ()
-    """Your own command to run as a fault, for example to remove a member from your cluster. Shoal replaces
-    `{target}` with the name of the target container. In `do`, this kind of fault is called `command`."""
+    """What the kind `command` runs. `{target}` becomes the name of the target container."""
     undo: tuple[str, ...] = ()
     """The command that ends a fault of the kind `command`."""
     runs_in: str = ""
-    """The container in which `command` and `undo` run. By default, they run in the target container."""
+    """The container that runs `command` and `undo`; by default the target."""
 
     @property
     def uses_common_recipe(self) -> bool:

@@ -19,10 +19,7 @@ def normalize_folder_paths(folders: Folders) -> tuple[str, ...]:
 
 
 class ScenarioNetwork(Struct, frozen=True, kw_only=True):
-    """A Docker network, with the options of `docker network create`.
-
-    A local network, such as a bridge, is created separately on each node listed in `on`.
-    """
+    """A network, as `docker network create` makes it."""
 
     driver: str = "overlay"
     """The network driver, such as overlay, bridge, macvlan or ipvlan."""
@@ -46,7 +43,7 @@ class ScenarioNetwork(Struct, frozen=True, kw_only=True):
     gateway6: str = ""
     """The IPv6 gateway."""
     internal: bool = False
-    """Whether the network is isolated from the outside world, as with `--internal`."""
+    """Isolates the network, as `--internal` does."""
     ingress: bool = False
     """Whether this network replaces the `ingress` network, which carries the published ports of services."""
     options: dict[str, str] = {}
@@ -54,22 +51,20 @@ class ScenarioNetwork(Struct, frozen=True, kw_only=True):
     ipam_options: dict[str, str] = {}
     """The options of address management, as for `--ipam-opt`."""
     on: tuple[str, ...] = ()
-    """The nodes on which a local network is created; by default all nodes."""
+    """The hosts that each get their own copy of a local network, such as a bridge; by default all."""
     alias: str = ""
-    """A second name for the network, which works in DNS and in docker commands. Reverse DNS lookups return
-    this name."""
+    """A second name for DNS and docker commands, which reverse lookups return."""
 
 
 class ContainerOrServiceSpec(Struct, frozen=True, kw_only=True):
     """The fields that containers and services share: image, command, networks and published ports."""
 
     network: str = ""
-    """The network that the container or service joins."""
+    """The network to join."""
     networks: tuple[str, ...] = ()
-    """The networks to join. Use this key instead of `network` if there are several."""
+    """Several networks to join, in place of `network`."""
     image: str = "alpine"
-    """The image to run. The `python` image runs your Python programs, and the `host` image runs any program
-    that is installed on your machine."""
+    """The image. `python` runs your Python programs, and `host` any program of your machine."""
     command: tuple[str, ...] = ()
     """The program and its arguments. The default is the image's own command."""
     files: str = ""
@@ -77,11 +72,11 @@ class ContainerOrServiceSpec(Struct, frozen=True, kw_only=True):
     environment: dict[str, str] = {}
     """Environment variables, as for `-e`."""
     user: str = ""
-    """The user that runs the program, in the format of `-u`, such as "www-data" or "1000:1000"."""
+    """The user, as for `-u`: "www-data" or "1000:1000"."""
     cap_add: tuple[str, ...] = ()
     """Added capabilities, such as NET_ADMIN, which lets a container configure its own network."""
     publish: tuple[str, ...] = ()
-    """The ports to publish, in the format of `-p`, such as "8080:80" or "53:53/udp"."""
+    """Published ports, as for `-p`: "8080:80" or "53:53/udp"."""
 
     @property
     def runs_user_program(self) -> bool:
@@ -91,10 +86,10 @@ class ContainerOrServiceSpec(Struct, frozen=True, kw_only=True):
 
 
 class ScenarioContainer(ContainerOrServiceSpec, frozen=True, kw_only=True):
-    """A container on a given node, as `docker run -d` starts it."""
+    """A container, as `docker run -d` starts it."""
 
     on: str
-    """The node that runs the container."""
+    """The host that runs the container."""
     address: str = ""
     """The container's IPv4 address in its first network, as for `--ip`."""
     address6: str = ""
@@ -104,8 +99,7 @@ class ScenarioContainer(ContainerOrServiceSpec, frozen=True, kw_only=True):
     restart: str = "no"
     """The restart policy, as for `--restart`."""
     data: Folders = ()
-    """The folders in which the container stores its data. For real programs, disk faults and power failures
-    affect only these folders."""
+    """The data folders. For real programs, disk faults and power failures affect only these."""
 
     @property
     def joined_networks(self) -> tuple[str, ...]:

@@ -7,9 +7,9 @@ from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 
 class CrashPoint(Struct, frozen=True, kw_only=True):
-    """Kills a container at the moment of a certain disk call, such as renaming a file in its `data` folder.
+    """The disk call in a `data` folder at which a container is killed.
 
-    If you leave out a key that describes the call, the seed chooses its value.
+    The seed chooses the details of the call that you leave out.
     """
 
     when: When | None = None
@@ -17,11 +17,11 @@ class CrashPoint(Struct, frozen=True, kw_only=True):
     call: Call | None = None
     """The kind of call."""
     file: str = ""
-    """The absolute path of the file. It may contain the wildcards `*` and `?`. You can also copy a file
-    pattern from the summary of a run, in which `#` stands for a number or a random name."""
+    """The file's absolute path, with the wildcards `*` and `?`. As in summaries, `#` stands for a number or a
+    random name."""
     nth: int | None = None
-    """Which matching call triggers the kill. For example, 3 means the third such call after the step begins.
-    If both `call` and `file` are set, the default is 1."""
+    """Which matching call triggers the kill, counted from the step's start. With both `call` and `file`, the
+    default is 1."""
     within: Seconds = seconds(10.0)
     """If the call does not come within this time, nothing is killed."""
     sweep: bool = False

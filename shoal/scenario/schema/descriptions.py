@@ -22,7 +22,7 @@ def describe_step(step: Step) -> str:
     if isinstance(step, swarm.SwarmStep):
         return (f"{step.on}: " if step.on else "") + _describe_swarm_step(step)
     if isinstance(step, model.LifecycleStep) and (several := step.nodes or step.containers):
-        names = f"{several} of the nodes" if isinstance(several, str) else ", ".join(several)
+        names = f"{several} of the hosts" if isinstance(several, str) else ", ".join(several)
         names = f"{step.pick} of {names}" if step.pick else names
         return describe_step(
             replace(step, nodes=(), containers=(), **{"node" if step.nodes else "container": names})
@@ -144,7 +144,7 @@ def _describe_service_expectation(step: model.ExpectStep) -> str:
     if step.running is not None:
         parts.append(f"has {step.running} running tasks")
     if step.on is not None:
-        parts.append(f"runs on {', '.join(step.on) or 'no node'}")
+        parts.append(f"runs on {', '.join(step.on) or 'no host'}")
     if step.update is not None:
         parts.append(f"has the update state {step.update}")
     if step.task_error:
@@ -167,7 +167,7 @@ def _describe_expectation(step: model.ExpectStep) -> str:
     if step.throughput:
         parts.append(f"TCP carries {step.throughput / 1e6:g} Mbit/s from {step.source} to {step.to}")
     if step.converged and not step.service:
-        parts.append("all nodes agree")
+        parts.append("all hosts agree")
     if step.no_drops:
         parts.append(f"nothing is dropped as {', '.join(step.no_drops)}")
     if step.drops:

@@ -12,31 +12,29 @@ class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
     container: str = ""
     """The container in which the command runs. Give either this or `local`."""
     local: bool = False
-    """If true, the command runs on your own machine. Such a step requires `shoal play --allow-local`."""
+    """Runs the command on your machine. This needs `shoal play --allow-local`."""
     folder: str = ""
-    """The working directory of a local command, relative to the scenario file. The default is the directory
-    in which Shoal runs."""
+    """The working directory of a local command, relative to the scenario file; by default the current
+    directory."""
     command: tuple[str, ...]
     """The program and its arguments."""
     code: int = 0
     """The exit code that the command must have."""
     prints: str = ""
-    """The output must contain this text as a substring. For example, `0` also matches the output `10`."""
+    """The output must contain this text, so `0` also matches `10`."""
     prints_exactly: str | None = None
     """The output must equal this text, except for trailing newlines."""
     within: Seconds = seconds(0.0)
-    """How long Shoal keeps retrying the command if it does not give the expected result."""
+    """How long Shoal retries the command until it gives the expected result."""
     timeout: Seconds | None = None
-    """The time limit after which the command counts as failed. If neither this key nor `within` is set, a
-    command that takes more than 60 seconds makes the run undecided."""
+    """After this time, the command has failed. Without this key or `within`, the run is undecided after
+    60s."""
     background: bool = False
-    """With true, later steps do not wait for the command. Only the end of the run waits for it."""
+    """Later steps do not wait for the command, but the end of the run does."""
     blocks: bool = False
-    """If true, the timeline is paused until this step has finished, including any retries that `within`
-    allows."""
+    """Pauses the timeline until this step has finished, including its retries."""
     may_fail: bool = False
-    """With true, the result is not checked. Use this if the command's only purpose is to generate requests
-    during a fault."""
+    """Ignores the result, as for a command that only generates load."""
 
 
 def is_local_exec_step(step: Step) -> bool:

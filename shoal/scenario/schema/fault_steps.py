@@ -25,18 +25,16 @@ from shoal.scenario.schema.step import ChaosCliParameter, ChaosCommand, FaultSte
 from shoal.scenario.schema.values import Seconds, seconds
 
 EVERYWHERE = (Plane.DATA, Plane.CABLE, Plane.CONTROL, Plane.STORE)
+_SHAPE_TEXTS = {"ring": "into overlapping majorities (ring)", "bridge": "into overlapping halves (bridge)"}
 Fraction: TypeAlias = Annotated[float, ChaosCliParameter(unit="fraction")]
 
 
 class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
-    """Cuts the network between nodes.
-
-    Either list the sides of the partition in `groups`, or list the nodes to isolate in `on`. Isolated nodes
-    lose contact with all other nodes, or only with those that you list in `peers`.
-    """
+    """Cuts the network between `groups` of hosts, or cuts the hosts in `on` off from `peers` or all
+    others."""
 
     groups: tuple[tuple[str, ...], ...] = ()
-    """The sides of the partition, each as a list of nodes. No traffic passes from one side to another."""
+    """The sides of the partition, each a list of hosts."""
     one_way: bool = False
     """If true, only packets from the first group to the others are lost."""
     mode: Mode = Mode.DROP
@@ -45,11 +43,10 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
     """Which connections are cut: `all` of them, the `established` ones that carried traffic before the fault,
     or only `new` ones. With `payload`, only TCP data is blocked, so handshakes still succeed."""
     flap: Seconds = seconds(0.0)
-    """If set, the partition switches on and off, and each phase lasts this long. With 0s, it stays on."""
+    """If set, the partition switches on and off at this interval."""
     shape: Literal["ring", "bridge"] | None = None
-    """Creates a partition whose sides overlap. With `ring`, the nodes listed in `on` form a circle. Each node
-    reaches just enough of its nearest neighbours to form a majority. With `bridge`, the list in `on` or
-    `containers` is split in half, and only its middle member reaches both halves."""
+    """Makes the sides overlap. In a `ring`, each host of `on` reaches just enough neighbours for a majority.
+    A `bridge` splits `on` or `containers` in half, and only the middle member reaches both halves."""
 
     def to_impairment(self) -> Partition:
         return Partition(self.mode, self.flows, self.flap)
@@ -57,7 +54,7 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
     def describe(self) -> str:
         sides = [",".join(group) for group in self.groups]
         between = f"{sides[0]} --x--> {' '.join(sides[1:])}" if self.one_way and sides else " | ".join(sides)
-        between = f"as a {self.shape}" if self.shape else between
+        between = _SHAPE_TEXTS[self.shape] if self.shape else between
         return (
             self.to_impairment().describe(f"cut {between}".strip())
             + self.to_impairment().description_suffix()
@@ -65,10 +62,7 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
 
 
 class LossStep(FaultStep, tag="loss", frozen=True, kw_only=True):
-    """Drops a fraction of all packets.
-
-    To drop several packets in a row, set `burst` to the average length of such a series.
-    """
+    """Drops packets at random."""
 
     rate: Fraction
     """The fraction of packets to drop, from 0 to 1."""
@@ -91,7 +85,7 @@ class LossStep(FaultStep, tag="loss", frozen=True, kw_only=True):
 
 
 class DelayStep(FaultStep, tag="delay", frozen=True, kw_only=True):
-    """All packets are delayed by `delay`, plus or minus up to `jitter`. Their order does not change."""
+    """Delays packets, without changing their order."""
 
     delay: Seconds
     """The time that is added to each packet."""
@@ -112,7 +106,7 @@ class DelayStep(FaultStep, tag="delay", frozen=True, kw_only=True):
 
 
 class ReorderStep(FaultStep, tag="reorder", frozen=True, kw_only=True):
-    """Reorders a fraction of all packets, by holding them back so that later packets arrive first."""
+    """Holds some packets back, so that later packets arrive first."""
 
     rate: Fraction
     """The fraction of packets to reorder, from 0 to 1."""
@@ -132,7 +126,7 @@ class ReorderStep(FaultStep, tag="reorder", frozen=True, kw_only=True):
 
 
 class DuplicateStep(FaultStep, tag="duplicate", frozen=True, kw_only=True):
-    """A fraction `rate` of all packets arrives twice."""
+    """A fraction `rate` of all packets, from 0 to 1, arrives twice."""
 
     rate: Fraction
     """The fraction of packets to duplicate, from 0 to 1."""
@@ -150,7 +144,7 @@ class DuplicateStep(FaultStep, tag="duplicate", frozen=True, kw_only=True):
 
 
 class CorruptStep(FaultStep, tag="corrupt", frozen=True, kw_only=True):
-    """A fraction `rate` of all packets arrives with one bit flipped."""
+    """A fraction `rate` of all packets, from 0 to 1, arrives with one bit flipped."""
 
     rate: Fraction
     """The fraction of packets to corrupt, from 0 to 1."""
@@ -212,7 +206,7 @@ class MtuStep(FaultStep, tag="mtu", frozen=True, kw_only=True):
 
 
 class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):
-    """Delays everything that the nodes send and receive, including their calls to each other and to etcd."""
+    """Adds a `delay` to all that the hosts send and receive, including calls to each other and to etcd."""
 
     delay: Seconds
     """The time that is added to each packet and call."""
@@ -220,7 +214,7 @@ class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):
     only_planes = EVERYWHERE
     command = ChaosCommand(
         "slow",
-        """Make nodes slow: delay all their packets and calls, including those to the store.
+        """Make hosts slow: delay all their packets and calls, including those to the store.
 
         shoal chaos slow 200ms --on node-2 --for 1m
         """,
@@ -237,10 +231,7 @@ class SlowNodeStep(FaultStep, tag="slow-node", frozen=True, kw_only=True):
 
 
 class ClockSkewStep(FaultStep, tag="clock-skew", frozen=True, kw_only=True):
-    """Changes the clocks of nodes, or of individual containers.
-
-    `rate` makes a clock run faster or slower, and `offset` shifts its time of day.
-    """
+    """Changes the clocks of hosts or containers."""
 
     rate: float = 1.0
     """The speed of the clock, as a multiple of its normal speed. Only sleeps and timers that start during the
@@ -253,19 +244,19 @@ class ClockSkewStep(FaultStep, tag="clock-skew", frozen=True, kw_only=True):
 
 
 class StoreUnavailableStep(FaultStep, tag="store-unavailable", frozen=True, kw_only=True):
-    """The nodes cannot reach the store, the etcd database that holds the swarm's shared state."""
+    """The hosts cannot reach the store, the etcd database that holds the swarm's shared state."""
 
     only_planes = (Plane.STORE,)
     text = "the store cannot be reached"
     command = ChaosCommand(
         "store away",
-        """Cut nodes off from the store.
+        """Cut hosts off from the store.
 
-        Their containers still talk to each other, but networks cannot change. The nodes lose their lease.
+        Their containers still talk to each other, but networks cannot change. The hosts lose their lease.
 
         shoal chaos store away --on node-1 --for 10s
         """,
-        after=("status", "to see which nodes are connected to the store"),
+        after=("status", "to see which hosts are connected to the store"),
     )
 
     def to_impairment(self) -> Partition:
@@ -273,7 +264,7 @@ class StoreUnavailableStep(FaultStep, tag="store-unavailable", frozen=True, kw_o
 
 
 class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
-    """Delays the nodes' requests to the store (the swarm's etcd database), and the store's responses."""
+    """Adds a `delay` to each request of the hosts to the store (etcd), and to each response."""
 
     delay: Seconds
     """The time that is added to each request, and to each response."""
@@ -298,10 +289,7 @@ class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
 
 
 class StoreMemberLostStep(FaultStep, tag="store-member-lost", frozen=True, kw_only=True):
-    """Takes down one server of the etcd cluster that holds the swarm's shared state.
-
-    This step needs a live cluster or the guest kernel; it does not work in the simulator.
-    """
+    """Takes down one server of the store (etcd). The simulator lacks this step."""
 
     member: int = 1
     """The number of the etcd member to take down."""
@@ -311,16 +299,16 @@ class StoreMemberLostStep(FaultStep, tag="store-member-lost", frozen=True, kw_on
 
 
 class WatchStalledStep(FaultStep, tag="watch-stalled", frozen=True, kw_only=True):
-    """The nodes can still read and write the swarm's etcd store, but are no longer notified of changes."""
+    """The hosts can read and write the store, but are not notified of changes."""
 
     only_planes = (Plane.STORE,)
     command = ChaosCommand(
         "watch",
-        """Stall the watches of the store. Nodes can still read and write it, but do not learn of changes.
+        """Stall the watches of the store. Hosts can still read and write it, but do not learn of changes.
 
         shoal chaos watch --on node-2 --for 20s
         """,
-        after=("status", "to compare the revisions of the nodes"),
+        after=("status", "to compare the revisions of the hosts"),
     )
 
     def to_impairment(self) -> StalledWatch:
@@ -328,7 +316,7 @@ class WatchStalledStep(FaultStep, tag="watch-stalled", frozen=True, kw_only=True
 
 
 class NameServerSilentStep(FaultStep, tag="name-server-silent", frozen=True, kw_only=True):
-    """The DNS server on each affected node stops answering queries from that node's containers."""
+    """The hosts' DNS servers stop answering their containers."""
 
     only_planes = (Plane.NAMES,)
     text = "name servers are silent"
@@ -338,7 +326,7 @@ class NameServerSilentStep(FaultStep, tag="name-server-silent", frozen=True, kw_
 
 
 class PortDeadStep(FaultStep, tag="port-dead", frozen=True, kw_only=True):
-    """The published ports of the nodes do not work."""
+    """The published ports of the hosts do not work."""
 
     mode: Mode = Mode.DROP
     """With `drop`, connections hang. With `reject`, they are refused."""
@@ -351,7 +339,7 @@ class PortDeadStep(FaultStep, tag="port-dead", frozen=True, kw_only=True):
 
 
 class FlowsKeptStep(FaultStep, tag="flows-kept", frozen=True, kw_only=True):
-    """The nodes keep stale connection tracking (conntrack) entries for containers that have been removed."""
+    """The hosts keep stale connection tracking (conntrack) entries for containers that have been removed."""
 
     only_planes = (Plane.TRACKING,)
     text = "connection tracking keeps removed containers"
@@ -374,7 +362,7 @@ class FlowsKeptStep(FaultStep, tag="flows-kept", frozen=True, kw_only=True):
 
 
 class BackendsKeptStep(FaultStep, tag="backends-kept", frozen=True, kw_only=True):
-    """The nodes' load balancers keep sending requests to service tasks that have stopped."""
+    """The hosts' load balancers keep sending requests to service tasks that have stopped."""
 
     only_planes = (Plane.BALANCERS,)
     text = "balancers keep tasks that have stopped"

@@ -97,7 +97,7 @@ def _expand_partition_shape(step: PartitionStep, nodes: Sequence[str]) -> Partit
     if step.groups or step.peers or step.to or step.one_way or (step.on and step.containers):
         raise InvalidParameter(f"a {step.shape} has one list of members: write only on, or only containers")
     if step.shape == "ring" and step.containers:
-        raise InvalidParameter("a ring is one of nodes: give each container a node, and write those in on")
+        raise InvalidParameter("a ring consists of hosts: give each container a host, and list those in on")
     members, least = step.containers or step.on or (*nodes,), 4 if step.shape == "ring" else 3
     if len({*members}) < max(least, len(members)):
         raise InvalidParameter(f"a {step.shape} needs at least {least} members, each named once")
@@ -117,7 +117,7 @@ def _check_fault_scope(step: FaultStep, planes: Sequence[Plane]) -> None:
     for plane in planes:
         if plane in WITHOUT_PEERS and (step.peers or (isinstance(step, PartitionStep) and step.groups)):
             raise InvalidParameter(
-                f"traffic of the {plane} plane goes to no other node: name only the nodes that have the fault"
+                f"traffic of the {plane} plane goes to no other host: name only the hosts that have the fault"
             )
         if direction is not Direction.BOTH and _ONE_WAY.get(plane, direction) is not direction:
             raise InvalidParameter(f"the {plane} plane has no {direction} traffic: leave out the direction")
@@ -148,7 +148,7 @@ def _affected_nodes_and_peers(
         return
     if isinstance(step, PartitionStep) and step.groups:
         if step.containers or step.to:
-            raise InvalidParameter("a partition is between groups of nodes, or of containers: not both")
+            raise InvalidParameter("a partition is between groups of hosts, or of containers: not both")
         having = step.groups[0] if step.one_way else [name for group in step.groups for name in group]
         direction = Direction.OUTGOING if step.one_way else step.direction
         for node in having:

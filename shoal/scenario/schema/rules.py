@@ -16,24 +16,20 @@ from shoal.scenario.schema.values import Struct
 
 
 class ScenarioRule(Struct, frozen=True, kw_only=True):
-    """A rule for the output of containers.
-
-    It either limits how often a pattern occurs, or requires the printed client operations to be linearizable.
-    """
+    """A rule for the output of containers, with either `printed` or `model`."""
 
     printed: str = ""
     """A regular expression. If it has a group, each distinct match of the group is counted separately."""
     at_most: int | None = None
-    """At most this many containers may print a line that matches `printed`."""
+    """At most this many containers may print a match."""
     at_least: int | None = None
-    """At least this many containers must print a line that matches `printed`."""
+    """At least this many containers must print a match."""
     counted: Literal["containers", "lines"] = "containers"
     """Whether `at_most` and `at_least` count containers or matching lines."""
     model: ModelName = ""
-    """The data type that your system should behave like. The operations that your clients print must be
-    linearizable, as if they all acted on a single object of this type."""
+    """The data type for which the history that your clients print must be linearizable."""
     containers: tuple[str, ...] = ()
-    """The containers whose output is judged. By default, the rule applies to all containers."""
+    """The containers whose output is judged; by default all."""
 
 
 def describe_rule(rule: ScenarioRule) -> str:

@@ -11,10 +11,8 @@ from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 
 class HealthCheck(Struct, frozen=True, kw_only=True):
-    """The health check of a service, as set by `--health-cmd` and the related options.
-
-    A task receives requests only after it has passed its first check.
-    """
+    """The `--health-*` options of a service. A task receives requests only after its first successful
+    check."""
 
     test: str
     """A command for the container's shell. Exit code 0 means healthy."""
@@ -25,14 +23,14 @@ class HealthCheck(Struct, frozen=True, kw_only=True):
     retries: int = 3
     """After this many failures in a row, the task is unhealthy."""
     start_period: Seconds = seconds(0.0)
-    """The grace period after a task starts, during which failed checks do not count."""
+    """Failed checks do not count for this long after a start."""
 
 
 class UpdateConfig(Struct, frozen=True, kw_only=True):
-    """The `--update-*` options: how tasks are replaced when the service changes."""
+    """The `--update-*` options of a service."""
 
     parallelism: int = 1
-    """How many tasks are replaced at a time. With 0, all tasks are replaced at once."""
+    """How many tasks are replaced at a time; 0 means all."""
     delay: Seconds = seconds(0.0)
     """The pause between two batches of replaced tasks."""
     monitor: Seconds = seconds(5.0)
@@ -46,30 +44,29 @@ class UpdateConfig(Struct, frozen=True, kw_only=True):
 
 
 class RestartPolicy(Struct, frozen=True, kw_only=True):
-    """The `--restart-*` options: whether and when a task that has exited is replaced."""
+    """The `--restart-*` options of a service."""
 
     condition: Literal["any", "on-failure", "none"] = "any"
     """Whether a task is replaced after any exit, only after a failure, or never."""
     delay: Seconds = seconds(5.0)
     """The time before a task that has exited is replaced."""
     max_attempts: int = 0
-    """The maximum number of times that a task is replaced. With 0, there is no limit."""
+    """How often a task may be replaced; 0 is no limit."""
     window: Seconds = seconds(0.0)
     """Only restart attempts within this period count towards `max_attempts`. With 0s, all attempts count."""
 
 
 class ScenarioService(ContainerOrServiceSpec, frozen=True, kw_only=True):
-    """A swarm service, as created by `docker service create`. The swarm decides where its tasks run."""
+    """A swarm service, as `docker service create` makes it."""
 
     mode: Literal["replicated", "global"] = "replicated"
-    """Whether the service has `replicas` tasks, or one task on each node."""
+    """Whether the service has `replicas` tasks, or one task on each host."""
     replicas: int | None = None
     """The number of tasks to run. The default is 1."""
     constraints: tuple[str, ...] = ()
-    """The conditions that a node must meet to run tasks, such as "node.role==worker" or
-    "node.labels.zone!=a"."""
+    """Placement constraints, such as "node.role==worker" or "node.labels.zone!=a"."""
     max_replicas_per_node: int = 0
-    """The most tasks that one node may run. With 0, there is no limit."""
+    """The most tasks on one host; 0 is no limit."""
     healthcheck: HealthCheck | None = None
     """The command that decides whether a task is healthy."""
     update_config: UpdateConfig | None = None
@@ -79,8 +76,8 @@ class ScenarioService(ContainerOrServiceSpec, frozen=True, kw_only=True):
     restart_policy: RestartPolicy | None = None
     """When a task that has exited is replaced."""
     secrets: dict[str, str] = msgspec.field(default_factory=dict)
-    """Maps the name of each secret to its content, which tasks can read from /run/secrets/NAME. The first
-    service that names a secret creates it in the swarm."""
+    """The content of each secret, which tasks read from /run/secrets/NAME. The first service that names a
+    secret creates it."""
     endpoint_mode: Literal["vip", "dnsrr"] = "vip"
     """Whether the service's name resolves to a virtual address, or to the addresses of all tasks."""
     stop_grace_period: Seconds = seconds(10.0)

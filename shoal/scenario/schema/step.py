@@ -18,8 +18,8 @@ class Step(Struct, tag_field="do", frozen=True, kw_only=True):
     at: Seconds
     """When the step happens, counted from the start of the timeline."""
     id: str = ""
-    """A name by which a `heal` step can refer to this step. The default is `step-0` for the first step, and
-    so on. If the name begins with "hidden", `shoal chaos list` does not show the fault."""
+    """A name for `heal` to refer to; by default `step-0`, `step-1` and so on. `shoal chaos list` omits names
+    that begin with "hidden"."""
 
 
 def with_default_id(step: Step, number: int) -> Step:
@@ -57,21 +57,19 @@ class FaultStep(Step, frozen=True, kw_only=True):
     lasts: Seconds = msgspec.field(name="for")
     """The fault ends after this time, unless `heal` ends it earlier."""
     on: tuple[str, ...] = ()
-    """The nodes that have the fault; by default all nodes."""
+    """The hosts that have the fault; by default all hosts."""
     peers: tuple[str, ...] = ()
-    """Only traffic with these nodes is affected."""
+    """Only traffic with these hosts is affected."""
     direction: Direction = Direction.BOTH
-    """Whether the fault affects what a node receives, what it sends, or both."""
+    """Whether the fault affects what a host receives, what it sends, or both."""
     planes: tuple[Plane, ...] = ()
     """The kinds of traffic that the fault affects. The default depends on the fault."""
     networks: tuple[str, ...] = ()
     """Only traffic of these networks is affected."""
     containers: tuple[str, ...] = ()
-    """Limits the fault to these containers, wherever they run. The fault then also affects traffic between
-    containers on the same node."""
+    """Limits the fault to these containers, including their traffic within a host."""
     to: tuple[str, ...] = ()
-    """Limits the fault to packets between two groups of containers: those listed here, and those listed in
-    `containers`."""
+    """Limits the fault to packets between `containers` and these containers."""
     protocols: tuple[IpProtocol, ...] = ()
     """Only packets of these protocols are affected."""
     ports: tuple[int, ...] = ()

@@ -14,13 +14,13 @@ class SwarmStep(Step, frozen=True, kw_only=True):
     """The base class of steps that send a `docker service` or `docker node` command to a swarm manager."""
 
     on: str = ""
-    """The swarm manager to which Shoal sends the command. The default is the first manager that answers."""
+    """The manager that gets the command; by default the first that answers."""
     fails: str = ""
-    """If set, the command must fail with an error that contains this text. Otherwise it must succeed."""
+    """The command must fail with an error that contains this text. By default, it must succeed."""
 
 
 class CreateServiceStep(SwarmStep, tag="create-service", frozen=True, kw_only=True):
-    """Creates a service, as `docker service create -d` does."""
+    """Creates a `service` called `name`, as `docker service create -d` does."""
 
     name: str
     """The name of the new service."""
@@ -40,15 +40,15 @@ class UpdateServiceStep(SwarmStep, tag="update-service", frozen=True, kw_only=Tr
     environment: dict[str, str] = msgspec.field(default_factory=dict)
     """The environment variables to add or change."""
     constraints: tuple[str, ...] | None = None
-    """The service's new placement constraints, which replace all existing constraints."""
+    """Replaces all placement constraints."""
     healthcheck: HealthCheck | None = None
     """The service's new health check."""
     force: bool = False
-    """If true, all tasks are replaced, even if nothing has changed."""
+    """Replaces all tasks, even if nothing has changed."""
 
 
 class ScaleStep(SwarmStep, tag="scale", frozen=True, kw_only=True):
-    """Changes the number of a service's tasks, as `docker service scale -d` does."""
+    """Sets the number of `replicas` of a `service`, as `docker service scale -d` does."""
 
     service: str
     """The service to scale."""
@@ -57,36 +57,36 @@ class ScaleStep(SwarmStep, tag="scale", frozen=True, kw_only=True):
 
 
 class RollbackStep(SwarmStep, tag="rollback", frozen=True, kw_only=True):
-    """Reverts a service to the spec before its last update, as `docker service rollback -d` does."""
+    """Undoes the last update of a `service`, as `docker service rollback -d` does."""
 
     service: str
     """The service to roll back."""
 
 
 class RemoveServiceStep(SwarmStep, tag="remove-service", frozen=True, kw_only=True):
-    """Removes a service, as `docker service rm` does."""
+    """Removes a `service`, as `docker service rm` does."""
 
     service: str
     """The service to remove."""
 
 
 class UpdateNodeStep(SwarmStep, tag="update-node", frozen=True, kw_only=True):
-    """Changes a node, as `docker node update`, `promote` and `demote` do."""
+    """Changes a host, as `docker node update`, `promote` and `demote` do."""
 
     node: str
-    """The node to change."""
+    """The host to change."""
     availability: Literal["active", "pause", "drain"] | None = None
-    """With `pause`, the node gets no new tasks. `drain` also moves its tasks away."""
+    """With `pause`, the host gets no new tasks. `drain` also moves its tasks away."""
     role: Literal["manager", "worker"] | None = None
-    """The node's new role in the swarm."""
+    """The host's new role in the swarm."""
     labels: dict[str, str | None] = msgspec.field(default_factory=dict)
-    """The node labels to add or change. A value of null removes the label."""
+    """The labels to add or change; null removes a label."""
 
 
 class RemoveNodeStep(SwarmStep, tag="remove-node", frozen=True, kw_only=True):
-    """Removes a node from the swarm, as `docker node rm` does."""
+    """Removes a host from the swarm, as `docker node rm` does."""
 
     node: str
-    """The node to remove."""
+    """The host to remove."""
     force: bool = False
-    """If true, the node is removed even if it is not down."""
+    """Removes the host even if it is not down."""
