@@ -88,8 +88,7 @@ SECTION = Section(
     """
 In the first three rows, three etcd members serve long-lived clients for 9 s, under a random schedule of
 partitions. A branch is a run that starts from a [snapshot](experiments/guest-kernel.md#snapshots). An empty
-branch only reads a scenario and ends, and is compared with a run from boot. All other rows compare with the
-release.
+branch only reads a scenario and ends, and is compared with a run from boot.
 
 The next three rows have containers that only sleep. They come from the CPU time that 120 further seconds, or
 ten kills, add to a branch.

@@ -37,9 +37,8 @@ def grading() -> Iterator[Ways]:
 SECTION = Section(
     "Courses",
     """
-The row compares the CPU time of `shoal grade` in this version and in the earlier release. Both grade the
-lab as it was in that release. Submissions are graded independently, so grading takes longer with more
-students or more seeds, and less time with more cores.
+The row gives the CPU time of `shoal grade` for the release's version of the lab. Submissions are graded
+independently, so the work grows with students and seeds, and spreads over all cores.
 """,
     (
         Benchmark(

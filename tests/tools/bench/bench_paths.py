@@ -226,8 +226,7 @@ BULK = Section(
     "Bulk TCP",
     """
 iperf3 sends data over one TCP connection for a second. The hosts and the baselines are the same as in
-[Small requests](#small-requests). When a row names a fault, the fault applies only to Shoal, not to the
-vde_plug switch that Shoal is compared with.
+[Small requests](#small-requests). A fault applies only to Shoal, not to vde_plug.
 """,
     (
         Benchmark(

@@ -42,12 +42,9 @@ def _steady(what: str, key: str) -> Row:
 SECTION = Section(
     "Simulations",
     """
-Each row compares this version's CPU time with that of the earlier release. The rows in seconds measure a
-whole `shoal sim` or `shoal maelstrom test` command, including its startup. The rows in milliseconds are
-measured in a script, after the hosts have started. They are the better guide to a search with many seeds,
-where startup is a small part of the time.
-Programs on virtual time
-spend most of their time in the interpreter, so an optimised Python, such as Debian's, is faster.
+The rows in seconds give the CPU time of a whole command. The rows in milliseconds leave out the start of the
+hosts, and so are the better guide to a long search. Most of the time goes to the interpreter, so an
+optimised Python, such as Debian's, is faster.
 """,
     (
         Benchmark(

@@ -158,9 +158,8 @@ def endpoints(version: Version) -> Figures:
 SECTION = Section(
     "Hosts, containers and endpoints",
     """
-These benchmarks run on live clusters. Unless a row names another baseline, it compares this version of
-Shoal with the earlier release. The endpoint benchmark sends the same API requests as
-`docker network connect`, eight at a time on each of four hosts. It counts the CPU time of the nodes and of
+These benchmarks run on live clusters. The endpoint benchmark sends the same API requests as
+`docker network connect`, eight at a time on each of four hosts. It counts the CPU time of the agents and of
 their three-member etcd cluster.
 """,
     (

@@ -42,7 +42,7 @@ def live() -> Iterator[Ways]:
 SECTION = Section(
     "The switchboard",
     """
-Each row compares this version of Shoal with the earlier release. redis-benchmark sends the requests while
+redis-benchmark sends the requests while
 the fault `duplicate 0.01%` forces all frames through the switchboards, Shoal's user-space switches. The CPU
 time covers Shoal's processes, including their system calls, but not Redis. The last two rows leave out all
 I/O: two switchboards in one process pass frames from port to

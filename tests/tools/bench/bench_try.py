@@ -129,7 +129,7 @@ SECTION = Section(
     """
 [`shoal try`](experiments/try.md) runs on `examples/buggy-shop`, with its four bugs and after their repair.
 It also runs on two projects that pass: a web service with pooled connections to PostgreSQL, and ten services
-with 17 links, whose tests take 2 s. The baseline of each time is the release. A run takes minutes, so there
+with 17 links, whose tests take 2 s. A run takes minutes, so there
 is only one round. Memory is the sum of the PSS of all processes that the command has started, including the
 containers and the tests. It is sampled every 3 s.
 """,

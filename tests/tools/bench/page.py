@@ -37,7 +37,7 @@ On another machine, the values may be anywhere from half to twice as large.
 average of {{load}}, and measured the source of {{commits}} for {{minutes}} minutes. {{summary}}
 
 Absolute times depend on the machine and its load. Each row therefore gives the ratio of Shoal's value to a
-baseline, which is another tool, Shoal in another setup, or the release {RELEASE_VERSION}. To guard against
+baseline. Unless its row or section names another, that is the release {RELEASE_VERSION}. To guard against
 regression, the same work may cost at most {COST_MAX} times as much as in that release. CPU time is the user
 and system time of a command and of all processes that it starts.
 
