@@ -43,12 +43,7 @@ def apply_faults_to_super_frame(
     size, payload = frame.layout.segment, frame.layout.payload
     headers = applying[0][1].bytes - payload
     faults = _in_order(applying, now, rng)
-    hit: dict[int, list[FaultApplier]] = {}
-    for kind, packet in faults:
-        if isinstance(kind, SelectiveFault):
-            for number in range(frame.segments):
-                if kind.selects(packet):
-                    hit.setdefault(number, []).append(packet.active)
+    hit = _select_segments(faults, frame.segments)
     treated, first = [], 0
     while first < frame.segments:
         count = 1
@@ -75,6 +70,22 @@ def _in_order(applying: Applying, now: float, rng: random.Random) -> list[tuple[
     if len(faults) > 1:
         faults.sort(key=lambda fault: fault[0].stage)
     return faults
+
+
+def _select_segments(
+    faults: Sequence[tuple[PacketFault, Packet]], segments: int
+) -> dict[int, list[FaultApplier]]:
+    """Return the selective faults that hit each segment, by its number. Spared segments are left out."""
+    hit: dict[int, list[FaultApplier]] = {}
+    lost: set[int] = set()  # later faults must not count them
+    for kind, packet in faults:
+        if isinstance(kind, SelectiveFault):
+            for number in range(segments):
+                if number not in lost and kind.selects(packet):
+                    hit.setdefault(number, []).append(packet.active)
+                    if kind.harm is Harm.DROPS:
+                        lost.add(number)
+    return hit
 
 
 def _combine_effects(

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import random
+from dataclasses import dataclass
 
 import pytest
 
 from shoal.node.chaos.effects import CombinedFaultEffect
 from shoal.node.chaos.faults import Fault, FaultInjectionRequest, Scope
+from shoal.node.chaos.impairments.calls import CallFault
 from shoal.node.chaos.impairments.catalog import KINDS
-from shoal.node.chaos.impairments.packet_fault import Harm, PacketFault
-from shoal.node.chaos.kinds import Kind, default_planes
+from shoal.node.chaos.impairments.packet_fault import Harm, PacketFault, Stage
+from shoal.node.chaos.impairments.partition import Partition
+from shoal.node.chaos.impairments.selective import Loss
+from shoal.node.chaos.kinds import Kind, Mode, default_planes
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.edge.grpc import messages
 from shoal.node.wire.super_frame import cut
@@ -18,7 +22,7 @@ from tests.support.fault_examples import EXAMPLE_KINDS
 from tests.support.fault_tables import table_with, treat
 from tests.support.super_frames import whole
 
-PACKET_FAULTS = [kind for kind in EXAMPLE_KINDS if isinstance(kind, PacketFault)]
+PACKET_FAULTS = [kind for kind in EXAMPLE_KINDS if isinstance(kind, PacketFault)] + [Partition(Mode.REJECT)]
 SUPER_FRAMES = [whole(segments * 1448, mss=1448) for segments in (40, 3, 17, 2, 41)] * 10
 
 
@@ -71,3 +75,38 @@ def test_it_does_the_harm_that_it_declares(kind: PacketFault) -> None:
 def test_it_says_if_it_stops_all_traffic(kind: PacketFault) -> None:
     harms = harm_to_each_segment(kind, [bytes(30)] * 100)
     assert kind.stops_all_traffic(0.0, 1.0) == all(Harm.DROPS in harm for harm in harms)
+
+
+@pytest.mark.parametrize("kind", PACKET_FAULTS, ids=repr)
+def test_it_says_if_it_rejects(kind: PacketFault) -> None:
+    table = table_with(kind)
+    modes = {effect.mode for frame in SUPER_FRAMES for _, effect in treat(table, frame)}
+    assert kind.rejects == (Mode.REJECT in modes)
+
+
+@pytest.mark.parametrize("kind", PACKET_FAULTS, ids=repr)
+def test_a_fault_that_only_drops_comes_before_the_others(kind: PacketFault) -> None:
+    assert (kind.stage <= Stage.LOSS) == (kind.harm is Harm.DROPS)
+
+
+@pytest.mark.parametrize("kind", [kind for kind in PACKET_FAULTS if kind.fast_path_loss_rate], ids=repr)
+def test_the_kernel_stands_in_only_for_random_loss(kind: PacketFault) -> None:
+    in_kernel = Loss(kind.fast_path_loss_rate)
+    assert harm_to_each_segment(kind, SUPER_FRAMES) == harm_to_each_segment(in_kernel, SUPER_FRAMES)
+
+
+def test_some_part_of_a_node_applies_each_kind() -> None:
+    others = {name for name, kind in KINDS.items() if not issubclass(kind, PacketFault | CallFault)}
+    assert others == {"StalledWatch", "ClockSkew"}, "a wrapper in node/chaos must look up a kind of this sort"
+
+
+def test_a_fault_does_not_count_the_segments_that_another_has_lost() -> None:
+    @dataclass(frozen=True)
+    class RegularLoss(Loss):
+        def selects(self, packet) -> bool:
+            packet.link_state += 1
+            return packet.link_state % round(1 / self.rate) == 0
+
+    table = table_with(RegularLoss(1 / 2), RegularLoss(1 / 10))
+    treat(table, whole(40_000))
+    assert [counts.hits for counts in table.fault_counts(1.0)] == [20, 2]

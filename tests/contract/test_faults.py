@@ -47,11 +47,14 @@ CONTRACTS: dict[str, tuple[str, Callable[[Bench], None]]] = {}
 
 def contract(step: str, *, of_packets: bool = False):
     def register(check):
+        name = check.__name__.replace(
+            "_", "-"
+        )  # as steps are named, so that one -k finds all tests of a fault
         if of_packets:
             for way in HEADERS:
-                CONTRACTS[f"{check.__name__}-{way}"] = step, lambda bench, way=way: check(bench, way)
+                CONTRACTS[f"{name}-{way}"] = step, lambda bench, way=way: check(bench, way)
         else:
-            CONTRACTS[check.__name__] = step, check
+            CONTRACTS[name] = step, check
         return check
 
     return register

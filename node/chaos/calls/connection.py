@@ -193,6 +193,7 @@ class FollowedConnection:
                     callee.reset()
                     self._reply_in_place_of_callee(fault, now)
                     break
+                assert fault.kind.action is CallAction.DELAY_REQUEST, "no other action holds a request"
                 if not fault.is_over and now < piece.at + fault.kind.request_delay_s:
                     return piece.at + fault.kind.request_delay_s
             if piece.closing == tcp.RST:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from shoal.kvstore.store import PrefixSnapshot
 from shoal.node.chaos.faults import Direction
 from shoal.node.chaos.impairments.partition import Partition
-from shoal.node.chaos.kinds import Flows, Mode
+from shoal.node.chaos.kinds import Flows
 from shoal.node.chaos.table import ActiveFault as FaultListed
 from shoal.node.config import NodeConfig
 from shoal.node.drivers.bridge import MODE_OPTIONS
@@ -300,5 +300,5 @@ def fault_snapshot(node: str, listed: FaultListed) -> FaultSnapshot:
         planes=tuple(plane.value for plane in scope.planes),
         networks=scope.networks,
         whole=is_whole and not (scope.protocols or scope.ports),
-        rejects=isinstance(kind, Partition) and kind.mode is Mode.REJECT,
+        rejects=kind.rejects,
     )
