@@ -55,9 +55,9 @@ def system_report_data(scenario: model.Scenario, result: Result) -> dict[str, An
         "plots": [*plots, *_traffic_plots(scenario, result)],
         "notes": [
             *advice,
-            *result.notes,
             *(note for workload in result.workloads for note in _workload_notes(workload, result)),
         ],
+        "run_notes": result.notes,
         "anomalies": [
             {**msgspec.to_builtins(anomaly), "words": readable_anomaly_name(anomaly.name)}
             for workload in result.workloads

@@ -90,7 +90,8 @@ export class SystemView {
       ${page.about.run.about ? html`<p class="about">${prose(page.about.run.about)}</p>` : nothing}
       ${list(counted(system.notes.length, "note"), system.notes, prose)} ${trafficTables(page.about.run.traffic)}
       ${anomalies(system.anomalies)} ${this.#faults()} ${plots.filter((plot) => !plot.is_minor).map((plot) => this.#plot(plot))} ${this.#states()}
-      ${plots.filter((plot) => plot.is_minor).map((plot) => this.#plot(plot))}</section>`;
+      ${plots.filter((plot) => plot.is_minor).map((plot) => this.#plot(plot))}
+      ${list(`${counted(system.run_notes.length, "note")} about this run`, system.run_notes, prose)}</section>`;
   }
 
   /** Draws the canvases whose size, colours or outcomes have changed. */

@@ -191,3 +191,20 @@ def test_the_page_draws_a_cycle_and_tells_a_slow_answer_from_an_outage(cut, tmp_
         expect(system).to_contain_text("1 slow answer")
         expect(system).not_to_contain_text("1.0 to 3.0 s: no write")
         assert_accessible(page)
+
+
+@pytest.mark.long
+def test_the_charts_end_with_the_workload_and_come_before_the_notes(cut, tmp_path):
+    recording, result = cut
+    writes = workload([add(number, number, 0.01) for number in range(9)])
+    result = replace(result, lasted_s=100, workloads=(writes,), notes=("an image was copied",))
+    inside = document.encode_initial_state(
+        run_page_data(parse(CUT), result, "again", recording.origin), recording.journal
+    )
+    (file := tmp_path / "run.html").write_text(document.page_html(inside), "utf-8")
+    with opened(file.as_uri()) as page:
+        chart = page.get_by_label("Writes").first
+        last_tick_s = float(chart.locator(".axis span").last.inner_text().split()[0])
+        assert 8 <= last_tick_s < 20
+        note = page.get_by_role("region", name="Your system").get_by_text("an image was copied")
+        assert note.bounding_box()["y"] > chart.bounding_box()["y"]
