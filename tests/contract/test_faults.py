@@ -47,9 +47,7 @@ CONTRACTS: dict[str, tuple[str, Callable[[Bench], None]]] = {}
 
 def contract(step: str, *, of_packets: bool = False):
     def register(check):
-        name = check.__name__.replace(
-            "_", "-"
-        )  # as steps are named, so that one -k finds all tests of a fault
+        name = check.__name__.replace("_", "-")  # as steps are named, so that one -k finds a fault's tests
         if of_packets:
             for way in HEADERS:
                 CONTRACTS[f"{name}-{way}"] = step, lambda bench, way=way: check(bench, way)
