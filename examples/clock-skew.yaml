@@ -1,9 +1,9 @@
 # For twenty seconds, the clock of node-2 runs four times too slowly, and the clock of node-3 is one hour
 # ahead. `planes: [clock]` says that the hosts' own clocks are meant: real programs keep that of your machine.
 #
-# What you can learn: An hour ahead does no harm, because nodes only measure durations. A slow clock does
+# What you can learn: An hour ahead does no harm, because hosts only measure durations. A slow clock does
 # harm. node-2 renews its lease of three seconds once a second, but its second takes four real seconds. So the
-# others think that node-2 is dead. It joins again, and the same happens again. If a node comes and goes,
+# others think that node-2 is dead. It joins again, and the same happens again. If a host comes and goes,
 # check its clock.
 title: Wrong clocks
 nodes: 3

@@ -1,8 +1,8 @@
-# A firewall blocks TCP port 2377 between node-1 and node-3, so the two nodes cannot call each other.
+# A firewall blocks TCP port 2377 between node-1 and node-3, so the two hosts cannot call each other.
 # (Compare with data-port-blocked.yaml and store-blocked.yaml.)
 #
 # What you can learn: Containers do not notice it, and neither does anything that uses etcd. Only `shoal
-# status` shows that the two nodes do not see each other. A broken control plane does not have to break what
+# status` shows that the two hosts do not see each other. A broken control plane does not have to break what
 # is already running. The two keep each other's containers, because node-2 still reaches both.
 title: The control port is blocked
 nodes: 3

@@ -1,7 +1,7 @@
 # etcd answers, but each request and each answer takes 600 ms longer.
 #
 # What you can learn: Nothing is broken, but every change is slow: `docker run` takes seconds instead of
-# milliseconds. Things that do not need etcd are as fast as before, such as packets and names. Nodes keep
+# milliseconds. Things that do not need etcd are as fast as before, such as packets and names. Hosts keep
 # their leases, because they still renew them in time.
 title: A slow store
 nodes: 3

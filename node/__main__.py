@@ -57,7 +57,7 @@ def _build_parser(meanings: Mapping[str, str]) -> argparse.ArgumentParser:
                 action="append",
                 metavar="base=CIDR,size=BITS",
                 type=_parse_address_pool,
-                help="where the node's own networks get their subnets from; may be repeated",
+                help="where the host's own networks get their subnets from; may be repeated",
             )
         elif setting == "default_addr_pool":
             parser.add_argument("--default-addr-pool", action="append", metavar="CIDR", help="of overlays")

@@ -85,25 +85,25 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """All settings of a node. Addresses are text, times are in seconds."""
 
     name: str
-    """The node's name, also in `docker node ls`."""
+    """The host's name, also in `docker node ls`."""
     cluster: str = "default"
     """The first part of its MQTT topics: shoal/CLUSTER/NODE."""
     directory: Annotated[Path, MachineEffect.WRITES_FILES]
-    """The directory for the node's own files: state.db, docker.sock, node.log."""
+    """The directory for the host's own files: state.db, docker.sock, node.log."""
     socket: Annotated[Path | None, MachineEffect.WRITES_FILES] = None
     """The unix socket of the Engine API; by default docker.sock in the directory."""
     engine_address: Annotated[str, MachineEffect.OPENS_ACCESS] = ""
-    """An additional host:port for the Engine API, like dockerd's --host tcp://. Clients control this node.
+    """An additional address:port for the Engine API, like dockerd's --host tcp://. Clients control this host.
 
     With ``certificates``, clients need a certificate (docker --tlsverify). Without, anyone who can reach it
     can use it, so containers run stub programs only.
     """
     underlay_address: str = "127.0.0.2"
-    """The address at which other nodes reach this node."""
+    """The address at which other hosts reach this host."""
     listen_address: Annotated[str, MachineEffect.OPENS_ACCESS] = ""
     """The address to listen on, if it differs: another address of the machine, or 0.0.0.0."""
     lan_address: str = "192.168.65.2/24"
-    """The host's address inside the simulation: unique for each node, all in one subnet."""
+    """The host's address inside the simulation: unique for each host, all in one subnet."""
     lan_gateway: str = "192.168.65.1"
     """The default gateway of the host inside the simulation."""
     neighbors: dict[str, LanNeighborAddresses] = {}
@@ -117,25 +117,25 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     cable_port: int = CABLE_PORT
     """The LAN between the emulated hosts (UDP)."""
     control_port: int = CONTROL_PORT
-    """Calls between nodes (TCP)."""
+    """Calls between hosts (TCP)."""
     join_port: int = JOIN_PORT
-    """The port at which new nodes join, if this node has a certificate authority (TCP)."""
+    """The port at which new hosts join, if this host has a certificate authority (TCP)."""
     operator_port: int = OPERATOR_PORT
     """The TCP port at which client certificates reach the host's Engine API, power and logs; 0: none."""
     store: Annotated[tuple[str, ...], MachineEffect.OPENS_ACCESS] = ()
-    """host:port of the members of etcd; empty: the node belongs to no swarm."""
+    """address:port of the members of etcd; empty: the host belongs to no swarm."""
     store_starter: Annotated[Path | None, MachineEffect.STARTS_PROGRAM] = None
     """The socket of the program that starts etcd for `docker swarm init`; by default none."""
     certificates: Annotated[Path | None, MachineEffect.WRITES_FILES] = None
     """A directory with ca.pem, cert.pem and key.pem; with it, all calls use mutual TLS."""
     authority: Annotated[Path | None, MachineEffect.WRITES_FILES] = None
-    """The directory with the CA's ca.pem and ca-key.pem, on a manager that lets new nodes join."""
+    """The directory with the CA's ca.pem and ca-key.pem, on a manager that lets new hosts join."""
     join: Annotated[str, MachineEffect.OPENS_ACCESS] = ""
-    """host:port (join_port) of a manager, from which the node gets its certificate, role and store once."""
+    """address:port (join_port) of a manager, from which the host gets its certificate, role and store once."""
     join_token: str = ""
     """The token that `docker swarm join-token` shows on the manager."""
     broker: Annotated[str, MachineEffect.OPENS_ACCESS] = ""
-    """The MQTT broker that receives the node's events, as host:port or a socket's path; empty: none."""
+    """The MQTT broker that receives the host's events, as address:port or a socket's path; empty: none."""
     metrics_port: int = METRICS_PORT
     """The port of http://UNDERLAY_ADDRESS:PORT/metrics; 0: none."""
     metrics_password_file: Annotated[Path | None, MachineEffect.OPENS_ACCESS] = None
@@ -149,17 +149,17 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     generic_resources: tuple[str, ...] = ()
     """What else tasks can reserve: counts such as "ssd=3", or names such as "gpu=UUID1"."""
     lease_s: float = 3.0
-    """How long a silent node counts as alive."""
+    """How long a silent host counts as alive."""
     idle_pause_s: float = 0.0
-    """Saves CPU time: the least time between checks that the store and the other nodes still answer."""
+    """Saves CPU time: the least time between checks that the store and the other hosts still answer."""
     node_down_after_s: float = 15.0
-    """How long a node must have been dead before the swarm replaces the tasks of its services."""
+    """How long a host must have been dead before the swarm replaces the tasks of its services."""
     key_rotation_s: float = 43_200.0
-    """How often this node, while it leads the swarm, turns the key ring of encrypted overlays."""
+    """How often this host, while it leads the swarm, turns the key ring of encrypted overlays."""
     default_address_pools: tuple[AddressPool, ...] = ()
-    """The subnets for the node's own networks; empty: Docker's 31 pools (dockerd's option)."""
+    """The subnets for the host's own networks; empty: Docker's 31 pools (dockerd's option)."""
     default_addr_pool: tuple[str, ...] = ("10.0.0.0/8",)
-    """The subnets for overlay networks that are created on this node (docker swarm init's option)."""
+    """The subnets for overlay networks that are created on this host (docker swarm init's option)."""
     default_addr_pool_mask_length: int = 24
     """The prefix length of these subnets."""
     bridge_macs: str = "random"
@@ -171,14 +171,14 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     plugins: Annotated[tuple[Path, ...] | None, MachineEffect.OPENS_ACCESS] = None
     """Directories with plugins, as NAME.sock, NAME.spec or NAME.json.
 
-    By default `plugins` in the node's own directory and `plugins` beside it, which all nodes of a cluster
+    By default `plugins` in the host's own directory and `plugins` beside it, which all hosts of a cluster
     share.
     """
     # cluster.json keeps the old key, so that its format stays the same.
     plugin_timeout_s: float = msgspec.field(default=30.0, name="plugin_patience_s")
     """How long calls to an unresponsive plugin are retried."""
     python: Annotated[Path | None, MachineEffect.STARTS_PROGRAM] = None
-    """The interpreter of the image python, with its packages; by default the one that runs the node."""
+    """The interpreter of the image python, with its packages; by default the one that runs the agent."""
     internet: bool = True
     """Containers reach the internet, and images are pulled from there. Never in a simulated world."""
     host_ports: Annotated[tuple[int, ...], MachineEffect.OPENS_ACCESS] = ()
@@ -196,7 +196,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     log_level: str = "info"
     """The least important level to log: debug, info, warning or error; see `shoal logs --set-level`."""
     seed: int | None = None
-    """Makes all random choices of this node repeatable."""
+    """Makes all random choices of this host repeatable."""
 
     def __post_init__(self) -> None:
         for key, expected in EXPECTED.items():
@@ -204,7 +204,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
                 raise InvalidSetting(key, f": {invalid_value_message(key, type(value), value)}")
         if self.authority is not None and (self.certificates is None or not self.store):
             raise InvalidSetting(
-                "authority", ": a node that lets others join also needs certificates and store"
+                "authority", ": a host that lets others join also needs certificates and store"
             )
         for subnet, via in self.lan_routes.items():
             _check_route(subnet, via, ipaddress.IPv4Interface(self.lan_address).network)
@@ -220,7 +220,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
 
     @property
     def operator_address(self) -> str:
-        """The host:port of the operator port; "" if the node has none, as one without certificates."""
+        """The address:port of the operator port; "" if the node has none, as one without certificates."""
         return (
             f"{self.underlay_address}:{self.operator_port}"
             if self.certificates and self.operator_port

@@ -342,7 +342,7 @@ class NullSwarmStoreProvider:
     async def start(self) -> tuple[str, ...]:
         raise Unavailable(
             "nothing here can start a store for a new swarm: use hosts of `shoal up --no-swarm`, "
-            "or start this node with --store (docs/reference/cluster/machines.md)"
+            "or start this host with --store (docs/reference/cluster/machines.md)"
         )
 
     def create_store_client(self, addresses: tuple[str, ...]) -> Store:

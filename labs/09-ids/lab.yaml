@@ -13,7 +13,7 @@ hints:
   - Count the starts in a file, and join three parts to an id - node, start and counter. Or take 128 random bits.
 promises:
   echo: A node answers echo with the value that it has got (step 1).
-  generate: &unique No id may come twice (step 2).
+  generate: &unique Every id must be unique (step 2).
   unique-ids: *unique
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:

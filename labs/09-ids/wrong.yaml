@@ -9,7 +9,7 @@ a clock alone:
 too few random bits:
   replace: [[import itertools, "import itertools, random"], ["{node.id}-{start}-{next(counter)}", "{random.getrandbits(16)}"]]
   loses: [No id twice]
-  says: No id may come twice
+  says: Every id must be unique
 a counter that begins anew:
   replace: [["{start}-", ""]]
   loses: [After a crash]

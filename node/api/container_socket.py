@@ -182,5 +182,5 @@ class RestrictedEngineApi(EngineApiApp):
     def _authorize_node_update(self, request: Request, term: str) -> Request:
         node = find_node(self._backend.swarm.nodes(), term).record
         if request.json_field_reader().read_string("Role").lower() != node.role:
-            raise access_denied_error(f"the node {node.name} would get another role")
+            raise access_denied_error(f"the host {node.name} would get another role")
         return request

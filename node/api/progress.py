@@ -49,7 +49,7 @@ async def stream_progress(work: Callable[[ReportProgress], Awaitable[object]]) -
         if isinstance(line, NodeError):
             yield json_bytes(error_as_progress_json(line))
         elif line is not None:
-            yield json_bytes(error_as_progress_json(NodeError(f"this met a bug in the node: {line!r}")))
+            yield json_bytes(error_as_progress_json(NodeError(f"this met a bug in the host: {line!r}")))
             raise line
 
     working = start_task(run(), "progress")

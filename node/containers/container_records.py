@@ -85,7 +85,7 @@ class ContainerRecordStore:
 
         def build_transaction(view: View) -> Transaction:
             if len(view.containers) >= CONTAINERS_MAX:
-                raise Conflict(f"this node holds {CONTAINERS_MAX} containers already; remove some first")
+                raise Conflict(f"this host holds {CONTAINERS_MAX} containers already; remove some first")
             _check_name_free(view, container.name)
             new[:] = [volume for volume in volumes if volume.name not in view.volumes]
             compares, operations = volume_records.store_changes_to_add_volumes(view, volumes)

@@ -104,7 +104,7 @@ def store_changes_to_add_volumes(view: View, volumes: Iterable[VolumeRecord]) ->
     new = sum(volume.name not in view.volumes for volume in written)
     if new and len(view.volumes) + new > VOLUMES_MAX:
         raise Conflict(
-            f"this node holds at most {VOLUMES_MAX} volumes; remove some first (docker volume prune)"
+            f"this host holds at most {VOLUMES_MAX} volumes; remove some first (docker volume prune)"
         )
     return _unchanged_revision_conditions(view, written), tuple(
         Put(keys.VOLUMES + volume.name, encode(volume)) for volume in written

@@ -113,15 +113,15 @@ SWITCHBOARD_DROPS: tuple[DropReason, ...] = (
 
 EXPLANATIONS: dict[DropReason, str] = {
     DropReason.MALFORMED_VXLAN: "a datagram that is not VXLAN arrived on the data port",
-    DropReason.UNKNOWN_VNI: "a frame arrived for a network that has no endpoint on this node",
+    DropReason.UNKNOWN_VNI: "a frame arrived for a network that has no endpoint on this host",
     DropReason.UNKNOWN_VLAN: "a frame arrived for a VLAN in which this host has no interface",
     DropReason.NOT_A_PEER: "a frame arrived from an address that is not a peer of its network",
     DropReason.NOT_ENCRYPTED: "a clear frame arrived for an encrypted network",
     DropReason.ESP_UNKNOWN_KEY: (
-        "an ESP packet arrived under a key that this node lacks: the keys are out of step"
+        "an ESP packet arrived under a key that this host lacks: the keys are out of step"
     ),
     DropReason.ESP_DAMAGED: "an ESP packet is too short, or was changed on its way",
-    DropReason.NO_KEY: "this node has no keys for encrypted networks",
+    DropReason.NO_KEY: "this host has no keys for encrypted networks",
     DropReason.MALFORMED_FRAME: "a frame too short to have an Ethernet header, or a malformed ARP packet",
     DropReason.NO_FORWARDING_ENTRY: "the destination MAC address is unknown, and the segment does not flood",
     DropReason.NO_SUCH_NEIGHBOR: "an ARP request for an address that no endpoint has",
@@ -133,7 +133,7 @@ EXPLANATIONS: dict[DropReason, str] = {
     DropReason.IPVLAN_PARENT: "a host and its own ipvlan containers cannot reach each other",
     DropReason.IPVLAN_L3: "an ipvlan network in mode l3 carries no broadcast, multicast or ARP",
     DropReason.FRAME_TOO_BIG: "it is larger than the network's MTU allows",
-    DropReason.WORK_LIST_FULL: "too many replies at once inside one node",
+    DropReason.WORK_LIST_FULL: "too many replies at once inside one host",
     DropReason.CONTAINER_FAULT: "an injected fault of a container dropped it",
     DropReason.UNDERLAY_REFUSED: (
         "the underlay refused the datagram: its send buffer is full, or there is no route"
@@ -157,7 +157,7 @@ EXPLANATIONS: dict[DropReason, str] = {
     DropReason.UNKNOWN_PROTOCOL: "a protocol that the stack does not support",
     DropReason.MARTIAN: "a packet with an address that cannot come from there",
     DropReason.INTERFACE_REFUSED: "the interface of a real container refused it: it is full or down",
-    DropReason.INTERFACE_OVERRUN: "a real container sent more at once than its node could read",
+    DropReason.INTERFACE_OVERRUN: "a real container sent more at once than its host could read",
     DropReason.FORWARDING_OFF: "a packet for another host, and this sandbox has IP forwarding off",
     DropReason.ISOLATED_NETWORKS: "networks of one host are isolated from each other",
     DropReason.INTERNAL_NETWORK: "the network is internal: nothing leaves it or comes in",

@@ -93,7 +93,7 @@ class OverlayDriver(Driver):
     def _refuse_encryption_with_static_peers(self, network: NetworkRecord) -> None:
         if self._static_peers.get(network.name):
             raise errors.InvalidParameter(
-                f"network {network.name} is encrypted, and the static_peers of this node have no keys: "
+                f"network {network.name} is encrypted, and the static_peers of this host have no keys: "
                 "remove that setting, or the option encrypted"
             )
 

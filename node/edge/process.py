@@ -75,7 +75,7 @@ CALLS_GRACE_S = 0.5
 """The grace period for gRPC calls in flight when the node stops."""
 
 OPEN_TO_ALL = (
-    "engine_address lets everybody who reaches it control this node. With the setting certificates it "
+    "engine_address lets everybody who reaches it control this host. With the setting certificates it "
     "answers only those who have one, and real programs run. For such a cluster, run "
     '"docker compose up --wait" in the root of Shoal\'s clone'
 )
@@ -115,7 +115,7 @@ def run(
         config.directory.mkdir(parents=True, exist_ok=True)
         return guest_loop.run(serve(config, ready=ready, supervision=supervision))
     except (NodeError, StoreError, OSError) as error:
-        print(f"node {config.name} cannot start: {error}", file=sys.stderr)  # noqa: T201
+        print(f"host {config.name} cannot start: {error}", file=sys.stderr)  # noqa: T201
         return 1
 
 
@@ -150,7 +150,7 @@ async def serve(
             await wait_for_address_change(config.listens_at, store, config.idle_pause_s)
             telemetry.emit("node.moved", was=config.underlay_address)
             reason = f"{config.listens_at} is no address of this machine any more: start it again"
-            print(f"node {config.name} ends: {reason}", file=sys.stderr)  # noqa: T201
+            print(f"host {config.name} ends: {reason}", file=sys.stderr)  # noqa: T201
             return 1
         except asyncio.CancelledError:
             telemetry.emit("node.stopping")

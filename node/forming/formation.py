@@ -362,7 +362,7 @@ async def _load_swarm_membership(own_store: Store) -> LocalSwarmMembershipRecord
     try:
         return decode(stored.value, LocalSwarmMembershipRecord)
     except UndecodableRecord as error:
-        raise Failed(f"{keys.ENROLMENT} in the node's own store cannot be read: {error}") from None
+        raise Failed(f"{keys.ENROLMENT} in the host's own store cannot be read: {error}") from None
 
 
 async def _write_initial_records(store: Store, swarm: SwarmRecord, tokens: JoinTokens, clock: Clock) -> None:

@@ -56,21 +56,21 @@ class IgnoredSwarmSettingReporter:
             yield from _ignored_setting_warnings(view.swarm.spec)
             if view.swarm.data_port != port:
                 yield (
-                    f"this node uses data path port {port}, not {view.swarm.data_port}: "
+                    f"this host uses data path port {port}, not {view.swarm.data_port}: "
                     "its own settings say so, or it joined with an earlier Shoal"
                 )
         if self._data_path.address:
-            yield "--data-path-addr has no effect: VXLAN uses the node's underlay address"
+            yield "--data-path-addr has no effect: VXLAN uses the host's underlay address"
         if others := sorted(member.name for member in view.members.values() if member.data_port != port):
             yield (
                 f"overlays do not reach {', '.join(others)}: the data path port there is not {port}. "
-                "Give all nodes the same Shoal and the same data_port, and let them join again"
+                "Give all hosts the same Shoal and the same data_port, and let them join again"
             )
 
 
 def _ignored_setting_warnings(spec: SwarmSpec) -> Iterator[str]:
     if spec.ca_config.node_cert_expiry != CaConfig().node_cert_expiry:
-        yield "--cert-expiry has no effect: it changes no certificate of a node"
+        yield "--cert-expiry has no effect: it changes no certificate of a host"
     if spec.ca_config.external_cas:
         yield "--external-ca has no effect: no other authority is asked to sign"
     for field, option in RAFT_OPTIONS.items():

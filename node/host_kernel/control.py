@@ -37,7 +37,7 @@ NOTICE_S = 3.0
 CALLS_FAULT, STORE_FAULT = "firewall-7946", "firewall-2377"
 _CLIENT_PORTS = range(61_000, 65_000)
 """Above Linux's ephemeral ports."""
-_NO_ROOM = "its firewall closes a port of the swarm, but the node cannot have more faults: heal some"
+_NO_ROOM = "its firewall closes a port of the swarm, but the host cannot have more faults: heal some"
 
 
 class ControlPlaneCuts:

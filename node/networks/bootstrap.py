@@ -61,7 +61,7 @@ async def check_no_records_from_newer_version(own: StoreCache) -> None:
     for key in list(own.view.undecodable):
         if (stored := await own.store.get(key)) is not None:
             try:
-                RECORD.check_json_version(stored.value, f"{key} in the node's own store")
+                RECORD.check_json_version(stored.value, f"{key} in the host's own store")
             except UnknownFormat as error:
                 raise Failed(str(error)) from None
 
@@ -86,7 +86,7 @@ async def load_identity(
         try:
             found = decode(stored.value, PersistentNodeIdentity)
         except UndecodableRecord as error:
-            raise Failed(f"{keys.IDENTITY} in the node's own store cannot be read: {error}") from None
+            raise Failed(f"{keys.IDENTITY} in the host's own store cannot be read: {error}") from None
     if not found.private_key:
         found = msgspec.structs.replace(found, private_key=key_rng.randbytes(KEY_BYTES))
         as_seen = Compare(keys.IDENTITY, stored.modified if stored is not None else 0)

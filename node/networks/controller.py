@@ -231,7 +231,7 @@ class NetworkController:
             raise Forbidden(f"{network.name} is a pre-defined network and cannot be removed")
         if network.is_gateway_bridge:
             raise Forbidden(
-                f"{network.name} is the gateway of this node's overlay networks and cannot be removed"
+                f"{network.name} is the gateway of this host's overlay networks and cannot be removed"
             )
         if network.scope == "swarm":
             if not self._membership.is_manager:

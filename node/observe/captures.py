@@ -88,9 +88,9 @@ class PacketCaptureManager:
             self.container_mac_addresses(wanted.container)
             or self.container_ipvlan_addresses(wanted.container)
         ):
-            raise NotFound(f"node {self.config.name} knows no running container {wanted.container}")
+            raise NotFound(f"host {self.config.name} knows no running container {wanted.container}")
         if wanted.network and not self._network_exists(wanted.network):
-            raise NotFound(f"node {self.config.name} knows no network {wanted.network}")
+            raise NotFound(f"host {self.config.name} knows no network {wanted.network}")
         return Capture(self, wanted, test)
 
     def container_mac_addresses(self, container: str) -> frozenset[bytes]:

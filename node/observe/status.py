@@ -98,7 +98,7 @@ class NodeStatusReader:
         chosen = [s for s in self.switchboard.segments.values() if segment in ("", s.name, *s.networks)]
         if segment and not chosen:
             raise NotFound(
-                f"node {self.config.name} has no segment {segment}: no endpoint of that network is here"
+                f"host {self.config.name} has no segment {segment}: no endpoint of that network is here"
             )
         return tuple(self._segment_tables(selected, self.clock.now()) for selected in chosen)
 

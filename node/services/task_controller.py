@@ -42,7 +42,7 @@ LEAVING_S = 2.0
 RETRY_S = 1.0
 ACCESS_S = 5.0
 """How long a task waits for access to a secret before its status reports NO_ACCESS."""
-NO_ACCESS = "no manager has given this node access to the secrets: is one alive?"
+NO_ACCESS = "no manager has given this host access to the secrets: is one alive?"
 SEE_IMAGES = "(see: docker image ls)"
 """A hint for a missing image. It is short, because `docker service create` shows errors in one line."""
 STARTS_MAX = 4

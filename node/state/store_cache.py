@@ -166,7 +166,7 @@ class StoreCache:
         except TimeoutError:
             raise Unavailable(
                 f"the change was made (revision {committed} of the {self.name} store), "
-                "but this node has not seen it yet: its watch is stalled"
+                "but this host has not seen it yet: its watch is stalled"
             ) from None
         turn.record_success()
         return committed

@@ -361,7 +361,7 @@ def _require_node_in_swarm(view: View, node: str) -> Compare:
     """
     view.require_decodable_records(keys.NODES + node)
     if node not in view.nodes:
-        raise Unavailable(f"node {node} does not belong to the swarm: start it again, and it joins")
+        raise Unavailable(f"host {node} does not belong to the swarm: start it again, and it joins")
     return Compare(keys.NODES + node, view.revision_of_key(keys.NODES + node))
 
 

@@ -61,19 +61,19 @@ def check_join_request(view: View, request: JoinRequest) -> Role:
         raise swarm_errors.invalid_argument_error(NO_TOKEN)
     if not NODE_NAME.fullmatch(request.name):
         raise InvalidParameter(
-            f'"{request.name}" cannot name a node: use letters, digits and . _ - (at most 63)'
+            f'"{request.name}" cannot name a host: use letters, digits and . _ - (at most 63)'
         )
     if view.revision_of_key(keys.NODES + request.name):
         raise Conflict(
-            f"the swarm has a node {request.name} already: choose another name, or remove that one first "
+            f"the swarm has a host {request.name} already: choose another name, or remove that one first "
             f'("docker node rm {request.name}" on a manager)'
         )
     if view.revision_of_key(keys.JOINING + request.name):
-        raise Conflict(f"another node {request.name} is joining at this moment: choose another name")
+        raise Conflict(f"another host {request.name} is joining at this moment: choose another name")
     for member in view.members.values():
         if member.underlay_address == request.address:
             raise Conflict(
-                f"{request.address} is the address of node {member.name}: give the new node its own"
+                f"{request.address} is the address of host {member.name}: give the new host its own"
             )
     return role
 

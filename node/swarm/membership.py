@@ -202,7 +202,7 @@ class Membership:
         as_seen = Compare(key, view.revision_of_key(key))
         result = await self._cache.store.commit(Transaction((as_seen,), tuple(operations)))
         if not result.succeeded:
-            raise WriteOutcomeUnknown(f"the record of node {self.me.name} was changed at the same instant")
+            raise WriteOutcomeUnknown(f"the record of host {self.me.name} was changed at the same instant")
         self.record, self.lease, self._lease_s = record, lease, lease_s
 
     async def renew_lease(self, lease_s: float, clock: Clock, telemetry: Telemetry) -> None:

@@ -37,7 +37,7 @@ OUTSIDE = {
 """The error for a manager command on a node outside a swarm, by the node's state."""
 RESERVED_S = 60.0
 """How long a name is reserved for a node that has a certificate but is no member yet."""
-REMOVED = 'a manager has removed this node from the swarm: type "docker swarm leave", and let it join again'
+REMOVED = 'a manager has removed this host from the swarm: type "docker swarm leave", and let it join again'
 
 
 class Swarm:

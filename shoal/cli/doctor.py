@@ -273,7 +273,9 @@ def _check_guest_kernel() -> DoctorCheckResult:
         check_kernel_can_be_built()
     except Unavailable as error:
         return DoctorCheckResult("warning", f"real programs cannot run on virtual time: {error}")
-    return DoctorCheckResult("ok", "it is built when real programs first need it, in a few minutes")
+    return DoctorCheckResult(
+        "ok", "it is built when real programs first need it, in 15 to 25 CPU minutes on a slow machine"
+    )
 
 
 CHECKS: Mapping[str, Callable[[], DoctorCheckResult]] = {

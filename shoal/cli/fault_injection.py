@@ -120,7 +120,7 @@ def fault_scope_options(
     many = functools.partial(click.option, multiple=True)
     options: list[Callable[[Any], Any]] = [duration_option, name_option, json_option]
     if on:
-        options.append(many("--on", type=NODE, help="Inject the fault only on these nodes.  [default: all]"))
+        options.append(many("--on", type=NODE, help="Inject the fault only on these hosts.  [default: all]"))
     if wire:
         planes = click.Choice([plane.value for plane in kind.planes if plane is not Plane.BALANCERS])
         usual = f"Affect only this kind of traffic.  [default: {', '.join(default_planes(kind))}]"
@@ -151,13 +151,13 @@ def fault_scope_options(
         ]
     if on and wire:
         ways = click.Choice([way.value for way in Direction])
-        only = "Affect only the outgoing or only the incoming traffic of the --on nodes."
+        only = "Affect only the outgoing or only the incoming traffic of the --on hosts."
         options += [
             many(
                 "--peer",
                 "peers",
                 type=NODE,
-                help="Affect only traffic between the --on nodes and these nodes.  [default: all]",
+                help="Affect only traffic between the --on hosts and these hosts.  [default: all]",
             ),
             click.option("--direction", type=ways, default="both", show_default=True, help=only),
         ]
@@ -242,7 +242,7 @@ def running_nodes(cluster: Cluster) -> list[NodeEntry]:
     able = [entry for entry in living if entry not in frozen]
     if not able:
         again = suggested_command("restart node-1", cluster.name)
-        raise ClusterError(f'no node of cluster "{cluster.name}" answers: "{again}" starts one')
+        raise ClusterError(f'no host of cluster "{cluster.name}" answers: "{again}" starts one')
     return able
 
 
@@ -267,7 +267,7 @@ def _plan_injections(
     # A node that is down needs no fault: the other side has it.
     node_injections = [injection for injection in node_injections if injection[0] in able]
     if not node_injections:
-        raise ClusterError("none of these nodes is running")
+        raise ClusterError("none of these hosts is running")
     return node_injections
 
 
@@ -291,7 +291,7 @@ def _possible_hosts_by_container(
                 nodes.append(node)
     if missing := next((name for name, nodes in homes.items() if not nodes), None):
         known = suggested_command("ps --all", cluster.name)
-        raise ClusterError(f'no running node has a container "{missing}": "{known}" lists all')
+        raise ClusterError(f'no running host has a container "{missing}": "{known}" lists all')
     return homes
 
 

@@ -174,7 +174,9 @@ class MaelstromTestRunner:
         if worst.mistakes or is_logged or self.writer.needs_recording:
             if (played := self._play_and_log(worst.seed)).result.verdict == worst.verdict:
                 return played
-            click.echo("The seed has ended differently when it was recorded, so nothing is drawn.", err=True)
+            click.echo(
+                "The seed has ended differently when it was recorded, so there is no diagram.", err=True
+            )
         return RecordedRun(worst)
 
     def _play_on_virtual_time(self, seeds: Sequence[int]) -> Generator[RecordedRun, None, None]:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from shoal.cluster.record import Cluster
 
 Command = TypeVar("Command", bound=Callable[..., Any])
-UNWRAPPED_COLUMNS = ("NODE", "STATE", "ROLE", "CONTAINER", "LAN ADDRESS", "UNDERLAY", "SERVICE", "IMAGE")
+UNWRAPPED_COLUMNS = ("HOST", "STATE", "ROLE", "CONTAINER", "LAN ADDRESS", "UNDERLAY", "SERVICE", "IMAGE")
 """Columns that are never wrapped, because people copy their values."""
 
 

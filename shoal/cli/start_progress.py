@@ -16,7 +16,7 @@ class ClusterStartProgress:
         """Update the terminal's progress line with the number of nodes that are ready."""
         ready = sum(entry.state == "ready" for entry in cluster.nodes)
         what = (
-            "etcd" if cluster.swarm and not cluster.etcd else f"{ready} of {len(cluster.nodes)} nodes ready"
+            "etcd" if cluster.swarm and not cluster.etcd else f"{ready} of {len(cluster.nodes)} hosts ready"
         )
         text = f"Starting cluster {cluster.name}: {what}"
         if text != self._last:

@@ -31,6 +31,7 @@ from shoal.scenario.schema.model import is_local_exec_step
 from shoal.scenario.schema.saved_finding import ANY_FAILURE, FINDING_KINDS, OUTAGE_S_MAX, SavedFinding
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.findings import TryFinding
+from shoal.trial.labels import for_display
 from shoal.trial.live.deployment import require_published_ports_free
 from shoal.trial.live.hosting import run_experiments_on_live_cluster
 from shoal.trial.live.tests_service import refuse_compose_command, with_tests_service
@@ -58,12 +59,12 @@ class ExperimentProgressPrinter:
 
     def show_progress(self, text: str) -> None:
         set_status_line("")
-        click.echo(text, err=True)
-        set_status_line(self._running)
+        click.echo(for_display(text), err=True)
+        set_status_line(for_display(self._running))
 
     def on_experiment_started(self, name: str) -> None:
         self._running = name
-        set_status_line(name)
+        set_status_line(for_display(name))
 
     def on_experiment_finished(self, row: ExperimentResultRow, left: int, left_s: float) -> None:
         self._finished += 1

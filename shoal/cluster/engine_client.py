@@ -54,7 +54,7 @@ class EngineClient:
             None if timeout_s >= timeouts.HANG_S else timeouts.HANG_S * timeouts.timeout_scale_factor()
         )
         """The default timeout for a program in a container; None if the client's timeout is long enough."""
-        self._name = name or f"the node at {path}"
+        self._name = name or f"the host at {path}"
         self._open: set[socket.socket] = set()
         self._idle_max = IDLE_MAX if keeps_alive else 0
         self._idle: list[tuple[socket.socket, float]] = []

@@ -94,14 +94,14 @@ def build_node_entries(options: ClusterOptions, block: int) -> list[NodeEntry]:
     Raises ClusterError.
     """
     if not 1 <= options.nodes <= NODES_MAX:
-        raise ClusterError(f"a cluster cannot have {options.nodes} nodes: use 1 to {NODES_MAX}")
+        raise ClusterError(f"a cluster cannot have {options.nodes} hosts: use 1 to {NODES_MAX}")
     if options.etcd_members not in ETCD_MEMBERS:
         raise ClusterError(f"the store cannot have {options.etcd_members} members: use 1, 3 or 5")
     if not options.managers >= 1:
         raise ClusterError("a swarm needs at least one manager")
     if taken := sorted(PER_NODE_SETTINGS & set(options.settings)):
         more = suggested_command("up --help")
-        raise ClusterError(f'--set cannot change {taken[0]}, which is different for each node: see "{more}"')
+        raise ClusterError(f'--set cannot change {taken[0]}, which is different for each host: see "{more}"')
     directory = cluster_directory_path(options.name)
     return [
         NodeEntry(config=_node_config(options, directory, block, number))
@@ -270,7 +270,7 @@ def check_node_ports_free(config: NodeConfig, other_remedy: str = "") -> None:
     for port, kind, purpose in (
         (config.metrics_port, "tcp", "metrics"),
         (config.control_port, "tcp", "gRPC"),
-        (config.join_port if config.authority else 0, "tcp", "port for new nodes"),
+        (config.join_port if config.authority else 0, "tcp", "port for new hosts"),
         (config.data_port, "udp", "VXLAN"),
         (config.cable_port, "udp", "LAN"),
     ):

@@ -74,7 +74,7 @@ class NoSuchNode(ClusterError):
 
     def __init__(self, cluster: Cluster, name: str) -> None:
         names = ", ".join(entry.config.name for entry in cluster.nodes)
-        super().__init__(f'cluster "{cluster.name}" has no node "{name}": it has {names}')
+        super().__init__(f'cluster "{cluster.name}" has no host "{name}": it has {names}')
         self.cluster, self.name = cluster, name
 
 

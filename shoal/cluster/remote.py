@@ -76,7 +76,7 @@ async def _read_nodes(
     except (StoreError, NodeError, ValueError) as error:
         raise ClusterError(str(error)) from None
     if not nodes:
-        raise ClusterError(f"the swarm at {endpoints[0]} has no living node")
+        raise ClusterError(f"the swarm at {endpoints[0]} has no living host")
     return nodes
 
 

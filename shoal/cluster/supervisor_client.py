@@ -70,7 +70,7 @@ def check_restartable(cluster: Cluster) -> None:
 
     if cluster.code != code_digest():
         raise ClusterError(
-            f'another version of Shoal has started cluster "{cluster.name}", so a node might not come back. '
+            f'another version of Shoal has started cluster "{cluster.name}", so a host might not come back. '
             f'Nothing was stopped. "{suggested_command("stop", cluster.name)}" stops the cluster, '
             f'and "{suggested_command("up -d", cluster.name)}" resumes it with this version'
         )

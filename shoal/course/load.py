@@ -310,7 +310,7 @@ def _find_run_config_errors(run: LabRunConfig) -> Iterator[Problem]:
             if name and name not in known:
                 yield (
                     ("script", number),
-                    f'there is no node "{name}": write one of {", ".join(sorted(known))}',
+                    f'there is no host "{name}": write one of {", ".join(sorted(known))}',
                 )
         if isinstance(step, steps.Question) and step.every <= 0:
             yield ("script", number), "every must be more than 0s"

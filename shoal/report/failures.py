@@ -53,12 +53,12 @@ def consequence_and_id_lines(result: Result, shown: Verdict) -> Iterator[str]:
     if unchecked := sum(not set(check.verdict.undecided) <= set(shown.undecided) for check in checks):
         parts.append(counted(unchecked, "unfinished check"))
     if parts:
-        yield f"With it came {' and '.join(parts)}: --json has all"
+        yield f"The run also had {' and '.join(parts)}: --json has all"
     cause, *later = verdict.findings
     if ends_the_run(cause):  # accepting it covers what follows from it
         later = [finding for finding in later if not may_follow_from_outage(finding)]
     first, *others = dict.fromkeys(map(failure_id, [cause, *later]))
-    yield f"If you know this failure, go past it with --accept {first}"
+    yield f"If you know this failure, ignore it with --accept {first}"
     if others:
         yield f"The ids of the other failures: {', '.join(others[:IDS_SHOWN])}"
 

@@ -18,10 +18,12 @@ from shoal.judge.isolation.anomalies import describe_client_and_time, describe_t
 from shoal.judge.isolation.plain_names import readable_anomaly_name
 from shoal.scenario.models.base import TRANSACTION
 from shoal.scenario.observers.leaders import LEADERS
+from shoal.scenario.observers.senders import describe_busiest
 from shoal.scenario.results.result import Result
 from shoal.scenario.results.traffic_figures import format_latency, format_percentage
 from shoal.scenario.results.workload_result import KINDS, OperationResult, WorkloadResult
 from shoal.scenario.schema import model
+from shoal.scenario.schema.roles import busiest_candidates
 
 Mark: TypeAlias = Literal["ok", "failed", "unknown", "lost", "wrong", "doubled"]
 Point: TypeAlias = tuple[float, float | None, Mark, str, str, str]
@@ -117,13 +119,18 @@ def _workload_notes(workload: WorkloadResult, result: Result) -> Iterator[str]:
         yield f"{workload.name}: it is not known which writes were lost, so none is marked"
 
 
+def _describe_role(role: str) -> str:
+    candidates = busiest_candidates(role, watches=())
+    return describe_busiest(candidates) if len(candidates) > 1 else role
+
+
 def _fault_time_spans(result: Result) -> Iterator[dict[str, Any]]:
     """Yield the start, end and description of each injected fault, to mark its time span in the plots."""
     aimed = {step.number: step.aimed for step in result.steps}
     for effect in result.faults:
         if effect.ended_by == "refusal":
             continue
-        notes = [f"{role} was {name}" for role, name in aimed.get(effect.step, {}).items()]
+        notes = [f"{_describe_role(role)} was {name}" for role, name in aimed.get(effect.step, {}).items()]
         notes += result.risks(effect.step)
         if not effect.matched:
             notes.append(

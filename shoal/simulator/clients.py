@@ -149,7 +149,7 @@ class SimulatedDockerClient:
         """Log an unexpected error in the node as a bug, and return status 500, as a real node does."""
         where = "".join(traceback.format_exception(error)[-3:])
         self._world.log.emit(node, "node.bug", {"task": "request", "error": repr(error), "where": where})
-        return Outcome(500, msgspec.json.encode({"message": f"a bug in the node: {error!r}"}).decode())
+        return Outcome(500, msgspec.json.encode({"message": f"a bug in the host: {error!r}"}).decode())
 
     def cancel_requests_to(self, node: str) -> None:
         """Cancel all pending requests to a node that went down."""

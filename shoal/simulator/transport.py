@@ -248,7 +248,7 @@ class Transport:
         node = self._nodes.get(address)
         if node is None or node.answers is None or node.frozen:
             await self._clock.sleep(timeout_s)
-            raise NodeUnreachable(f"no node answers at {address}")
+            raise NodeUnreachable(f"no host answers at {address}")
         return node
 
 
@@ -337,7 +337,7 @@ async def _await_unless_node_lost(node: NodeTransportState, answer: Awaitable[An
     try:
         await asyncio.wait([waiting, lost], return_when=asyncio.FIRST_COMPLETED)
         if not waiting.done():
-            raise NodeUnreachable("the node was lost")
+            raise NodeUnreachable("the host was lost")
         return waiting.result()
     finally:
         lost.cancel()

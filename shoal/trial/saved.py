@@ -17,6 +17,7 @@ from shoal.scenario.schema.saved_finding import ANY_FAILURE, SavedFinding
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.judge.kinds import BROKEN_KINDS
+from shoal.trial.labels import for_display
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment, Method
 from shoal.trial.result import TryCommandResult
@@ -117,7 +118,7 @@ def _is_label_of(method: Method, fault: str) -> bool:
 def confirmations(finding: SavedFinding, result: TryCommandResult) -> list[str]:
     """Return a description of each result that confirms a saved finding."""
     if finding.kind == ANY_FAILURE:
-        return [f"{row.name}: {'; '.join(row.reasons)}" for row in result.rows if row.is_bad]
+        return [f"{for_display(row.name)}: {'; '.join(row.reasons)}" for row in result.rows if row.is_bad]
     kinds = next((kinds for kinds in _SAME_CAUSE if finding.kind in kinds), (finding.kind,))
     kinds += _WORSE_KINDS.get(finding.kind, ())
     return [
@@ -143,4 +144,4 @@ def outcome_of_replay(finding: SavedFinding, result: TryCommandResult) -> CheckO
         if gap.experiment not in finding.experiments[1:-1] and gap.kind in ("", finding.kind)
     ]
     reasons = [*result.verdict.undecided, *(f"not tested: {gap.what}, because {gap.because}" for gap in gaps)]
-    return claim.unchecked(*reasons) if reasons else claim.held()
+    return claim.unchecked(*map(for_display, reasons)) if reasons else claim.held()

@@ -224,7 +224,7 @@ def refused(machine: Machine, **settings: Any) -> str:
     program = start_node(machine, **({"name": "intruder"} | ports | settings))
     said = program.end()
     assert program.process.returncode == 1
-    return said.removeprefix("node intruder cannot start: ")
+    return said.removeprefix("host intruder cannot start: ")
 
 
 def test_a_node_that_joined_by_token_is_a_worker_and_stays_one(containers: Room, docker_at: Docker) -> None:
@@ -252,7 +252,7 @@ def test_a_bad_token_opens_nothing(swarm: Room, docker_at: Docker) -> None:
     assert said == f"remote CA does not match fingerprint. Expected: {'0' * 64}"
     wrong = "rpc error: code = InvalidArgument desc = A valid join token is necessary to join this cluster"
     said = refused(second, **joining(f"{begin}-{version}-{authority}-{'0' * 25}"))
-    assert said == f"10.231.0.1:2378 does not let this node in: {wrong}"
+    assert said == f"10.231.0.1:2378 does not let this host in: {wrong}"
     assert token(docker_at, first, "worker", "--rotate") != good
     assert refused(second, **joining(good)).endswith(wrong)
 
@@ -287,4 +287,4 @@ def test_a_node_ends_when_its_machine_gets_another_address(swarm: Room) -> None:
     for change in (("delete", second.address), ("add", "10.231.0.22")):
         ip("-n", second.namespace, "address", change[0], f"{change[1]}/24", "dev", "eth0")
     reason = f"{second.address} is no address of this machine any more: start it again"
-    assert second.programs[0].end() == f"node node-2 ends: {reason}"
+    assert second.programs[0].end() == f"host node-2 ends: {reason}"

@@ -29,7 +29,7 @@ def test_status_marks_the_node_that_docker_commands_go_to(
     monkeypatch.setenv("DOCKER_HOST", f"unix://{cluster.node_by_name('node-2').config.socket_path}")
     shown = run("status")
     assert [line.split()[:2] for line in shown.stdout.splitlines() if "*" in line] == [["node-2", "*"]]
-    assert "* Docker commands in this terminal go to this node." in shown.stderr
+    assert "* Docker commands in this terminal go to this host." in shown.stderr
     nodes = json.loads(run("status", "--json").stdout)["nodes"]
     assert [node["current"] for node in nodes] == [False, True, False]
 

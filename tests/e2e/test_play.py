@@ -171,9 +171,9 @@ async def test_a_stage_is_left_as_it_was_however_often_somebody_cancels_that(clu
 @pytest.mark.parametrize(
     ("text", "why"),
     [
-        ("title: a\nnodes: 9", "it needs 9 nodes, but cluster"),
+        ("title: a\nnodes: 9", "it needs 9 hosts, but cluster"),
         ("title: a\nsettings: {lease_s: '1'}", "is running. Without --name, Shoal starts a new one"),
-        ("title: a\ntimeline: [{at: 0s, do: remove-node, node: node-2}]", "it removes a node of cluster"),
+        ("title: a\ntimeline: [{at: 0s, do: remove-node, node: node-2}]", "it removes a host of cluster"),
         ("title: a\ntimeline: [{at: 0s, do: store-member-lost, for: 1s}]", "has one member"),
     ],
 )

@@ -114,7 +114,7 @@ def test_everything_is_back_after(options, ending, user):
     assert json.loads(user("shoal status --json"))["state"] == "stopped"
     assert "node-1" in user("shoal logs")
 
-    assert "2 nodes ready" in user("shoal up -d")
+    assert "2 hosts ready" in user("shoal up -d")
     assert user(identities) == before
     assert user("docker volume ls -q").split() == ["last", "work"]
     states = user("docker inspect -f {{.State.Status}} near plain halted").split()
@@ -202,7 +202,7 @@ def test_more_hosts_are_added(options, between, user):
     assert user("on 4 info -f {{.NCPU}}") == "4"
     assert "is already running" in user("! shoal up -d --hosts 5")
     assert "cpus cannot change" in user("! shoal up -d --hosts 6 --set cpus=2")
-    assert "5 nodes ready" in user("shoal stop; shoal up -d --set cpus=2")
+    assert "5 hosts ready" in user("shoal stop; shoal up -d --set cpus=2")
     assert user("on 4 info -f {{.NCPU}}") == "2"
 
 

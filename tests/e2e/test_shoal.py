@@ -55,7 +55,7 @@ def up(shoal, name: str, block: int, *more: str):  # type: ignore[no-untyped-def
 def test_a_cluster_comes_up_and_goes_without_a_trace(shoal) -> None:  # type: ignore[no-untyped-def]
     done = up(shoal, "one", 81)
     assert done.returncode == 0, done.stderr
-    assert "2 nodes ready in" in done.stderr
+    assert "2 hosts ready in" in done.stderr
     assert 'Next: eval "$(shoal env node-1 --name one)"' in done.stderr
     status = json.loads(shoal("status", "--name", "one", "--json").stdout)
     assert status["name"] == "one"
@@ -175,7 +175,7 @@ def test_mistakes_are_one_sentence(shoal) -> None:  # type: ignore[no-untyped-de
         ),
         (("up", "-d", "--hosts", "51", "--name", "one"), 1, "use 1 to 50"),
         (("up", "--nosuch"), 2, "No such option"),
-        (("env",), 2, "name a node"),
+        (("env",), 2, "name a host"),
     ):
         done = shoal(*arguments)
         assert done.returncode == code

@@ -152,7 +152,7 @@ def test_a_node_that_dies_is_missed_by_the_broker_at_once_and_by_its_peers_when_
 def test_a_fault_of_its_plane_keeps_telemetry_from_getting_out(subscriber: Subscriber) -> None:
     assert "shoal_members" in shoal("metrics", "node-2", "--name", NAME)
     shoal("chaos", "loss", "100%", "--on", "node-2", "--plane", "telemetry", "--name", NAME)
-    assert "a fault keeps this node's telemetry" in typed("metrics", "node-2", "--name", NAME).stderr
+    assert "a fault keeps this host's telemetry" in typed("metrics", "node-2", "--name", NAME).stderr
     two = engine("node-2")
     two.request_json(
         "DELETE", f"/containers/{two.create_container('alpine', ['true'], network='none', name='unheard')}"

@@ -230,7 +230,7 @@ CASES = {
     "an update cannot start": (
         with_service(SERVE, UPDATE | {"command": ["typo"]}, spec={"replicas": 1}),
         "failed",
-        "With it came 1 more failure (fetch probe -> api)",
+        "The run also had 1 more failure (fetch probe -> api)",
     ),
     "a service is scaled to nothing": (
         with_service(SERVE, step("scale", service="api", replicas=0)),

@@ -100,7 +100,7 @@ class FastPathController:
 
     def _register(self, connection: socket.socket, address: str) -> None:
         if self._number == NODES_MAX:
-            raise OSError(f"the fast path has seen {NODES_MAX} nodes: start the cluster again")
+            raise OSError(f"the fast path has seen {NODES_MAX} hosts: start the cluster again")
         self._number += 1
         node = self._nodes[connection] = _Node(address)
         self._frozen.discard(address)

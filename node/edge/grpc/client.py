@@ -111,7 +111,7 @@ class NodeClient:
             async with timeouts.timeout(self._timeout_s, is_working=self.is_up):
                 yield
         except TimeoutError:
-            raise NodeUnreachable(f"no node answers at {self.address} in time") from None
+            raise NodeUnreachable(f"no host answers at {self.address} in time") from None
 
     # -- chaos ------------------------------------------------------------------------------------
 

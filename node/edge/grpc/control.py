@@ -168,7 +168,7 @@ class NodeService:
         if not 0 < len(sender) <= NAME_LENGTH_MAX:
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, "the sender's name is missing or too long")
         if self._control.answers is None:
-            await context.abort(grpc.StatusCode.UNAVAILABLE, "this node is not ready yet")
+            await context.abort(grpc.StatusCode.UNAVAILABLE, "this host is not ready yet")
         assert self._control.answers is not None
         return self._control.answers
 

@@ -46,5 +46,5 @@ def convert_grpc_status_to_errors(address: str) -> Iterator[None]:
         yield
     except grpc.aio.AioRpcError as error:
         if error.code() in _UNREACHABLE:
-            raise NodeUnreachable(f"no node answers at {address}: {error.details()}") from error
+            raise NodeUnreachable(f"no host answers at {address}: {error.details()}") from error
         raise _KINDS.get(error.code(), Failed)(error.details() or error.code().name) from error

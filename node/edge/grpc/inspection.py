@@ -151,7 +151,7 @@ class InspectionService:
 
     def _check_observer_limit(self) -> None:
         if self._observers >= OBSERVERS_MAX:
-            raise Unavailable(f"{OBSERVERS_MAX} observers look at this node already: end one first")
+            raise Unavailable(f"{OBSERVERS_MAX} observers look at this host already: end one first")
 
 
 async def _wait_for_frame(capture: Capture) -> None:
@@ -206,6 +206,6 @@ class LogService:
     async def SyncOutput(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         async with convert_errors_to_grpc_status(context):
             if self._sync_output is None:
-                raise Unavailable("a simulated node has no output journals")
+                raise Unavailable("a simulated host has no output journals")
             self._sync_output()
         return log_pb2.SyncOutputResponse()

@@ -95,7 +95,7 @@ def _explain_bind_failure(address: str, port: int) -> str:
             if error.errno == errno.EADDRINUSE:
                 return (
                     f"TCP port {port} of {address} is in use: stop what uses it"
-                    f" (see `ss -ltnp src {address}`), or give the node another underlay_address"
+                    f" (see `ss -ltnp src {address}`), or give the host another underlay_address"
                 )
             return f"cannot open TCP port {port} of {address}: {error.strerror}"
     return f"cannot open TCP port {port} of {address}: try again"

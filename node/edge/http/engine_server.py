@@ -216,11 +216,11 @@ class HttpServer:
             work.add_done_callback(_discard_response)
             raise
         if work.cancelled():
-            return json_response({"message": "the node stops"}, 503)
+            return json_response({"message": "the host stops"}, 503)
         if (error := work.exception()) is not None:
             place = f"{request.method} {request.path}"
             loop.call_exception_handler({"message": f"{place} failed", "exception": error})
-            return json_response({"message": f"{place} met a bug in the node: {error!r}"}, 500)
+            return json_response({"message": f"{place} met a bug in the host: {error!r}"}, 500)
         return work.result()
 
     async def _send_stream(self, request: web.BaseRequest, answer: StreamingResponse) -> web.StreamResponse:
@@ -319,7 +319,7 @@ class _TooManyConnectionsProtocol(asyncio.Protocol):
 
         Closing with unread input would reset the connection, and the client would lose the response.
         """
-        body = json_bytes({"message": "too many connections to this node: close some and try again"})
+        body = json_bytes({"message": "too many connections to this host: close some and try again"})
         head = (
             "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\n"
             f"Connection: close\r\nContent-Length: {len(body)}\r\n\r\n"

@@ -97,7 +97,7 @@ async def _request_to_join_swarm(config: NodeConfig, certificates: Path) -> Join
             ) as answer:
                 body = await _read_body(answer)
                 if answer.status != 200:
-                    raise InvalidParameter(f"{config.join} does not let this node in: {_error_message(body)}")
+                    raise InvalidParameter(f"{config.join} does not let this host in: {_error_message(body)}")
                 response = msgspec.json.decode(body, type=prepared(JoinResponse))
     except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
         raise Unavailable(f"cannot join the swarm at {config.join}: {error or 'no answer in time'}") from None

@@ -278,10 +278,10 @@ def _explain_bind_failure(address: str, udp_ports: Mapping[Channel, int], error:
     if error.errno == errno.EADDRINUSE:
         return (
             f"UDP port {ports} of {address} is in use: stop what uses it"
-            f" (see `ss -lunp src {address}`), or give the node another underlay_address"
+            f" (see `ss -lunp src {address}`), or give the host another underlay_address"
         )
     if error.errno == errno.EADDRNOTAVAIL:
-        return f"this machine has no address {address}: give the node one of its own as underlay_address"
+        return f"this machine has no address {address}: give the host one of its own as underlay_address"
     if error.errno == errno.EACCES:
         return f"not allowed to open UDP port {ports} of {address}: choose ports of 1024 and above"
     return f"cannot open UDP port {ports} of {address}: {error.strerror}"

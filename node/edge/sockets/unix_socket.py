@@ -56,7 +56,7 @@ def _remove_stale_socket(path: Path) -> None:
         except (ConnectionRefusedError, FileNotFoundError):
             path.unlink(missing_ok=True)
             return
-    raise OSError(errno.EADDRINUSE, "another node answers on this socket", str(path))
+    raise OSError(errno.EADDRINUSE, "another host answers on this socket", str(path))
 
 
 def file_identity(path: Path) -> tuple[int, int] | None:

@@ -52,7 +52,7 @@ def to_prometheus_metrics(snapshot: NodeMetrics) -> Iterator[Metric]:
     for state, count in {"running": 0, **snapshot.containers}.items():
         containers.add_metric((state,), count)
     yield containers
-    words = "Tasks of services on this node, by service and state."
+    words = "Tasks of services on this host, by service and state."
     tasks = GaugeMetricFamily("shoal_tasks", words, labels=("service", "state"))
     for service, states in snapshot.tasks.items():
         for state, count in states.items():
@@ -67,15 +67,15 @@ def to_prometheus_metrics(snapshot: NodeMetrics) -> Iterator[Metric]:
 
 
 def _swarm_metrics(snapshot: NodeMetrics) -> Iterator[Metric]:
-    revision = "Revision of the node's view of the swarm's store."
+    revision = "Revision of the host's view of the swarm's store."
     yield GaugeMetricFamily("shoal_view_revision", revision, snapshot.revision)
-    behind = "Revisions between the node's view and the newest that any member has announced."
+    behind = "Revisions between the host's view and the newest that any member has announced."
     yield GaugeMetricFamily("shoal_view_revisions_behind", behind, snapshot.revisions_behind)
-    connected = "Whether the node is connected to the swarm's store."
+    connected = "Whether the host is connected to the swarm's store."
     yield GaugeMetricFamily("shoal_store_connected", connected, int(snapshot.store_connected))
-    yield GaugeMetricFamily("shoal_members", "Nodes that this one counts as alive.", len(snapshot.members))
+    yield GaugeMetricFamily("shoal_members", "Hosts that this one counts as alive.", len(snapshot.members))
     yield from _latency_metrics("shoal_store_operation", "operations on the swarm's store", snapshot.store)
-    yield from _latency_metrics("shoal_call", "gRPC calls to other nodes", snapshot.calls)
+    yield from _latency_metrics("shoal_call", "gRPC calls to other hosts", snapshot.calls)
 
 
 def _labelled_counter(name: str, words: str, label: str, values: dict[str, int]) -> Metric:
@@ -155,7 +155,7 @@ class MetricsServer:
             return web.Response(status=404, text="try GET /metrics\n")
         snapshot = self._take()
         if snapshot is None:
-            return web.Response(status=503, text="a fault keeps this node's telemetry from getting out\n")
+            return web.Response(status=503, text="a fault keeps this host's telemetry from getting out\n")
         registry = CollectorRegistry(auto_describe=False)
         registry.register(PrometheusSnapshotCollector(snapshot))
         encode, content_type = choose_encoder(request.headers.get("Accept", ""))

@@ -127,7 +127,7 @@ def load_node_credentials(config: NodeConfig, now: float) -> ReloadingTlsCredent
         raise Unavailable(
             f"the others would refuse the certificate {config.certificates / CERTIFICATE}: {rejection}; "
             f'"shoal certs node {config.name}" makes one where the authority is; '
-            "a node that has joined by token joins again (docs/reference/cluster/machines.md)"
+            "a host that has joined by token joins again (docs/reference/cluster/machines.md)"
         ) from None
     return credentials
 

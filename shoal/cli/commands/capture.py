@@ -28,7 +28,7 @@ ALL = "all"
 
 
 @click.command()
-@click.argument("node", metavar="NODE|all", type=NODE)
+@click.argument("node", metavar="HOST|all", type=NODE)
 @click.argument("expression", nargs=-1)
 @click.option(
     "-w", "--write", "path", metavar="FILE", required=True, help="Write to this file; - is standard output."

@@ -54,12 +54,12 @@ dns_option = click.option(
 
 @click.group(cls=CommandGroup)
 def command() -> None:
-    """Create TLS certificates for a swarm on several machines. Nodes authenticate each other with them.
+    """Create TLS certificates for a swarm on several machines. Hosts authenticate each other with them.
 
     \b
     shoal certs authority                              once, on one machine
     shoal certs etcd etcd-1 --address 10.0.0.1         one for each etcd member
-    shoal certs node node-1 --address 10.0.0.1         one for each node
+    shoal certs node node-1 --address 10.0.0.1         one for each host
     shoal certs node node-2 --address 10.0.0.2
     shoal certs client bench                           for the shoal command
     shoal certs list                                   show when they expire
@@ -84,14 +84,14 @@ def authority(name: str, days: int, directory: Path) -> None:
     print_next_step(suggested_certs_command("node node-1 --address IP", directory))
 
 
-@command.command(short_help="Create a certificate for a node.")
+@command.command(short_help="Create a certificate for a host.")
 @click.argument("name")
-@address_option(required=True, help="Address of the node (underlay_address). Can be repeated.")
+@address_option(required=True, help="Address of the host (underlay_address). Can be repeated.")
 @dns_option
-@click.option("--worker", is_flag=True, help="The node is a worker, not a manager.")
+@click.option("--worker", is_flag=True, help="The host is a worker, not a manager.")
 @issuing_options
 def node(name: str, worker: bool, **details: Any) -> None:
-    """Create a certificate for a node. NAME is its name in the swarm.
+    """Create a certificate for a host. NAME is its name in the swarm.
 
     \b
     shoal certs node node-1 --address 10.0.0.1
@@ -100,7 +100,7 @@ def node(name: str, worker: bool, **details: Any) -> None:
     place = _issue_certificate(name, "worker" if worker else "manager", **details)
     click.echo(f"{place}: copy it only to the machine of {name}.")
     role = " --role worker" if worker else ""
-    print_next_step(f"start the node with --certificates {place.name}{role}")
+    print_next_step(f"start the host with --certificates {place.name}{role}")
 
 
 @command.command()
@@ -138,7 +138,7 @@ def client(name: str, **details: Any) -> None:
     shoal certs client teacher
     """
     place = _issue_certificate(name, "client", **details)
-    click.echo(f"{place}: whoever has it can inject faults into every node.")
+    click.echo(f"{place}: whoever has it can inject faults into every host.")
     print_next_step(suggested_certs_command("list", details["directory"]))
 
 

@@ -47,7 +47,7 @@ def command() -> None:
     shoal chaos list
     shoal chaos heal
 
-    To kill, freeze or restart whole nodes, use shoal kill, pause, resume and restart.
+    To kill, freeze or restart whole hosts, use shoal kill, pause, resume and restart.
     """
 
 
@@ -73,14 +73,14 @@ def command() -> None:
 @click.option(
     "--unplug",
     is_flag=True,
-    help="Also cut the nodes off from etcd, like an unplugged cable. The swarm then shows them as Down.",
+    help="Also cut the hosts off from etcd, like an unplugged cable. The swarm then shows them as Down.",
 )
 @fault_scope_options(Partition, on=False)
 def partition(groups: tuple[str, ...], name: str, as_json: bool, **values: Any) -> None:
-    """Cut the network between groups of nodes. A single group is cut off from all other nodes.
+    """Cut the network between groups of hosts. A single group is cut off from all other hosts.
 
-    Separate the nodes of a group with commas. With --container, the partition cuts off containers instead of
-    nodes.
+    Separate the hosts of a group with commas. With --container, the partition cuts off containers instead of
+    hosts.
 
     \b
     shoal chaos partition node-1 node-2 --for 10s
@@ -101,7 +101,7 @@ def partition(groups: tuple[str, ...], name: str, as_json: bool, **values: Any) 
     scope = pop_scope_options(values)
     if unplug:
         if len(sides) != 1 or scope["planes"]:
-            raise ClusterError("--unplug is for one group of nodes, and for all planes")
+            raise ClusterError("--unplug is for one group of hosts, and for all planes")
         scope["planes"] = EVERYWHERE
     if len(sides) > 1:
         scope |= {"groups": sides, "one_way": one_way}
@@ -113,7 +113,7 @@ def partition(groups: tuple[str, ...], name: str, as_json: bool, **values: Any) 
         scope["peers"] = () if is_alone else _nodes_not_in_group(name, sides[0])
     step = PartitionStep(mode=mode, flows=flows, flap=flap, **scope)
     if not sides and not step.selects_packets:
-        raise ClusterError("say what is cut off: nodes, as in node-1, or --container")
+        raise ClusterError("say what is cut off: hosts, as in node-1, or --container")
     cuts_hosts = len(sides) == 1 and not step.planes and not step.selects_packets
     inject_and_print_fault(name, step, as_json=as_json, note=STILL_READY if cuts_hosts else "")
 
@@ -122,7 +122,7 @@ def _nodes_not_in_group(name: str, group: tuple[str, ...]) -> tuple[str, ...]:
     names = [entry.config.name for entry in require_running_cluster(name).nodes]
     others = tuple(node for node in names if node not in group)
     if not others:
-        raise ClusterError("there is no other node: name a second group")
+        raise ClusterError("there is no other host: name a second group")
     return others
 
 
@@ -176,7 +176,7 @@ def list_faults(name: str, as_json: bool) -> None:
             (node, seen.fault.id, describe_active_fault(seen), f"{seen.remaining_s:.1f}", seen.hits)
             for node, seen in active_faults
         ]
-        print_table(("NODE", "ID", "WHAT", "SECONDS LEFT", "HITS"), rows)
+        print_table(("HOST", "ID", "WHAT", "SECONDS LEFT", "HITS"), rows)
         print_next_step(suggested_command("chaos heal", name), "to end all of them; add an ID to end one")
     else:
         click.echo("No fault is active.")

@@ -35,9 +35,9 @@ from shoal.scenario.schema.values import Seconds
 @click.option(
     "--offset", default="0s", help="Set the clock forward by this time. A negative value sets it back."
 )
-@fault_command_decorator(ClockSkew, wire=False, after=("status", "to see which nodes count as alive"))
+@fault_command_decorator(ClockSkew, wire=False, after=("status", "to see which hosts count as alive"))
 def skew(rate: float, offset: str, **scope: Any) -> FaultStep:
-    """Make the clocks of nodes too fast, too slow, or wrong.
+    """Make the clocks of hosts too fast, too slow, or wrong.
 
     \b
     shoal chaos skew --rate 0.2 --on node-3   node-3 renews its lease too late
@@ -52,7 +52,7 @@ def skew(rate: float, offset: str, **scope: Any) -> FaultStep:
 
 @click.group(cls=CommandGroup)
 def store() -> None:
-    """Cut nodes off from the store (etcd), or make it slow.
+    """Cut hosts off from the store (etcd), or make it slow.
 
     \b
     shoal chaos store away --on node-1
@@ -124,7 +124,7 @@ def names(refuse: bool, delay: float | None, loss: float | None, **scope: Any) -
 @click.option("--reject", is_flag=True, help="Refuse connections at once. By default they time out.")
 @fault_command_decorator(Partition, wire=False, after=("drops", "to count what arrives there as port_closed"))
 def ports(reject: bool, **scope: Any) -> FaultStep:
-    """Make the published ports of nodes unreachable for other hosts, containers and your own programs.
+    """Make the published ports of a host unreachable for other hosts, containers and your own programs.
 
     \b
     shoal chaos ports --on node-3

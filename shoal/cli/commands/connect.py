@@ -22,7 +22,7 @@ from shoal.cli.output import name_option, print_next_step
 def command(store: tuple[str, ...], certificates: Path | None, name: str) -> None:
     """Connect to a swarm on other machines. HOST:PORT is the address of its etcd.
 
-    Afterwards, the commands work as with a cluster on this machine, also for nodes that join later.
+    Afterwards, the commands work as with a cluster on this machine, also for hosts that join later.
     docs/reference/cluster/machines.md lists what Shoal refuses.
 
     \b

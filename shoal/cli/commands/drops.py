@@ -13,11 +13,11 @@ from shoal.node.datapath.drops import EXPLANATIONS
 
 
 @click.command()
-@click.argument("node", required=False, type=NODE)
+@click.argument("node", metavar="[HOST]", required=False, type=NODE)
 @name_option
 @json_option
 def command(node: str | None, name: str, as_json: bool) -> None:
-    """Show how many packets were dropped, and why, on one node or on all.
+    """Show how many packets were dropped, and why, on one host or on all.
 
     \b
     shoal drops
@@ -39,4 +39,4 @@ def command(node: str | None, name: str, as_json: bool) -> None:
     if not rows:
         click.echo("Nothing was dropped.")
         return
-    print_table(("NODE", "SEGMENT", "DROP", "COUNT", "MEANING"), rows)
+    print_table(("HOST", "SEGMENT", "DROP", "COUNT", "MEANING"), rows)

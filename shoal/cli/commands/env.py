@@ -13,14 +13,14 @@ from shoal.cluster.record import require_cluster, stopped_advice
 
 
 @click.command()
-@click.argument("node", required=False, type=NODE)
+@click.argument("node", metavar="[HOST]", required=False, type=NODE)
 @click.option("--unset", is_flag=True, help="Send docker commands to your usual Docker engine again.")
 @click.option(
     "--shell", type=click.Choice(["sh", "fish"]), default="sh", show_default=True, help="Your shell."
 )
 @name_option
 def command(node: str | None, unset: bool, shell: str, name: str) -> None:
-    """Print the variables that point the docker command at a node.
+    """Print the variables that point the docker command at a host.
 
     \b
     eval "$(shoal env node-1)"
@@ -31,7 +31,7 @@ def command(node: str | None, unset: bool, shell: str, name: str) -> None:
         click.echo(f"{'set -e' if shell == 'fish' else 'unset'} DOCKER_HOST DOCKER_BUILDKIT")
         return
     if node is None:
-        raise click.UsageError(f"name a node: {suggested_command('env node-1', name)}")
+        raise click.UsageError(f"name a host: {suggested_command('env node-1', name)}")
     cluster = require_cluster(name)
     path = cluster.node_by_name(node).config.socket_path
     if cluster.is_stopped:

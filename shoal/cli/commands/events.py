@@ -32,16 +32,16 @@ COLOURS = {
 
 @click.command()
 @click.option("-f", "--follow", is_flag=True, help="Wait for new events until Ctrl-C.")
-@click.argument("nodes", metavar="[NODE]...", nargs=-1, type=NODE)
+@click.argument("nodes", metavar="[HOST]...", nargs=-1, type=NODE)
 @click.option(
     "--kind", help="Show only this kind of event: container, network, member, node, fault, drop, ..."
 )
 @click.option("--broker", metavar="HOST:PORT", help="Show events of all clusters that use this MQTT broker.")
 @click.option("--json", "as_json", is_flag=True, help="Print one JSON object per line.")
-@click.option("--schema", is_flag=True, help="Print the JSON schema of everything that nodes publish.")
+@click.option("--schema", is_flag=True, help="Print the JSON schema of everything that hosts publish.")
 @name_option
 def command(name: str, nodes: tuple[str, ...], broker: str | None, schema: bool, **options: Any) -> None:
-    """Show the last 50 events of each node. Without NODE, show the events of all nodes.
+    """Show the last 50 events of each host. Without HOST, show the events of all hosts.
 
     Events come from the MQTT broker. `shoal logs` shows older events, too.
 

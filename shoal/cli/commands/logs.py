@@ -28,17 +28,17 @@ LEVEL = click.Choice(LOG_LEVELS)
 
 
 @click.command()
-@click.argument("nodes", nargs=-1, type=NODE, metavar="[NODE]...")
+@click.argument("nodes", nargs=-1, type=NODE, metavar="[HOST]...")
 @click.option("-f", "--follow", is_flag=True, help="Wait for new lines until Ctrl-C.")
 @click.option(
     "-n", "--tail", type=click.IntRange(min=0), help="Show only this many of the most recent lines."
 )
 @click.option("--level", type=LEVEL, default="debug", help="Show only lines of this log level or higher.")
-@click.option("--set-level", type=LEVEL, help="Change the log level of running nodes.")
+@click.option("--set-level", type=LEVEL, help="Change the log level of running hosts.")
 @name_option
 @json_option
 def command(nodes: tuple[str, ...], set_level: str | None, name: str, **shown: Any) -> None:
-    """Show the logs of nodes. Without NODE, show the logs of all nodes.
+    """Show the logs of hosts. Without HOST, show the logs of all hosts.
 
     \b
     shoal logs node-1 -f

@@ -14,11 +14,11 @@ from shoal.cluster.record import Cluster, require_live_cluster
 
 
 @click.command()
-@click.argument("node", required=False, type=NODE)
-@click.option("--prometheus", is_flag=True, help="Print a Prometheus configuration that scrapes all nodes.")
+@click.argument("node", metavar="[HOST]", required=False, type=NODE)
+@click.option("--prometheus", is_flag=True, help="Print a Prometheus configuration that scrapes all hosts.")
 @name_option
 def command(node: str | None, prometheus: bool, name: str) -> None:
-    """Show the metrics of a node in Prometheus format. See docs/reference/cluster/observing.md.
+    """Show the metrics of a host in Prometheus format. See docs/reference/cluster/observing.md.
 
     \b
     shoal metrics node-1
@@ -29,7 +29,7 @@ def command(node: str | None, prometheus: bool, name: str) -> None:
     if prometheus:
         click.echo(prometheus_configuration(cluster), nl=False)
     elif node is None:
-        raise click.UsageError(f"name a node: {suggested_command('metrics node-1', name)}")
+        raise click.UsageError(f"name a host: {suggested_command('metrics node-1', name)}")
     else:
         from shoal.cluster.hosts.host import open_host  # slow to import
 

@@ -13,7 +13,7 @@ from shoal.cluster.record import ClusterError, require_live_cluster
 
 @click.group(cls=CommandGroup)
 def command() -> None:
-    """Subscribe to the telemetry of nodes, or publish messages yourself.
+    """Subscribe to the telemetry of hosts, or publish messages yourself.
 
     See docs/reference/cluster/observing.md.
 

@@ -16,7 +16,7 @@ from shoal.cluster.record import NodeEntry, require_running_cluster
 
 POLL_S = 0.1
 _for_option = click.option(
-    "--for", "lasts", type=TIME, help="Bring the node back after this time, or when you press Ctrl-C."
+    "--for", "lasts", type=TIME, help="Bring the host back after this time, or when you press Ctrl-C."
 )
 
 
@@ -57,13 +57,13 @@ def _print_outcome_and_next_step(done: str, then: str, name: str) -> None:
 
 
 @click.command()
-@click.argument("node", type=NODE)
+@click.argument("node", metavar="HOST", type=NODE)
 @_for_option
 @name_option
 def kill(node: str, lasts: float | None, name: str) -> None:
-    """Kill a node with SIGKILL, as a power failure does.
+    """Kill a host with SIGKILL, as a power failure does.
 
-    After three seconds the other nodes notice it, and remove its containers from their tables. `shoal up
+    After three seconds the other hosts notice it, and remove its containers from their tables. `shoal up
     --lease` changes this time.
 
     \b
@@ -81,11 +81,11 @@ def kill(node: str, lasts: float | None, name: str) -> None:
 
 
 @click.command()
-@click.argument("node", type=NODE)
+@click.argument("node", metavar="HOST", type=NODE)
 @_for_option
 @name_option
 def pause(node: str, lasts: float | None, name: str) -> None:
-    """Freeze a node and its containers with SIGSTOP. Its connections stay open, but it does not answer.
+    """Freeze a host and its containers with SIGSTOP. Its connections stay open, but it does not answer.
 
     \b
     shoal pause node-2
@@ -99,10 +99,10 @@ def pause(node: str, lasts: float | None, name: str) -> None:
 
 
 @click.command()
-@click.argument("node", type=NODE)
+@click.argument("node", metavar="HOST", type=NODE)
 @name_option
 def resume(node: str, name: str) -> None:
-    """Resume a frozen node with SIGCONT.
+    """Resume a frozen host with SIGCONT.
 
     \b
     shoal resume node-2
@@ -112,10 +112,10 @@ def resume(node: str, name: str) -> None:
 
 
 @click.command()
-@click.argument("node", type=NODE)
+@click.argument("node", metavar="HOST", type=NODE)
 @name_option
 def restart(node: str, name: str) -> None:
-    """Restart a node, or start it after `shoal kill`. Its state is restored.
+    """Restart a host, or start it after `shoal kill`. Its state is restored.
 
     \b
     shoal restart node-3

@@ -49,7 +49,7 @@ def command(
     shoal play mine.yaml --python .venv/bin/python      with packages of your own
 
     At the end, and after Ctrl-C, Shoal heals the faults, removes the new networks and containers, and
-    restarts killed nodes. Exit code 0: passed; 1: failed; 2: cannot be played on this cluster; 3: undecided.
+    restarts killed hosts. Exit code 0: passed; 1: failed; 2: cannot be played on this cluster; 3: undecided.
     """
     from msgspec import structs
 
@@ -63,7 +63,7 @@ def command(
         scenario = with_accepted_ids(load(file, read_model=read_model), options["accept"])
         scenario = structs.replace(scenario, settings={**scenario.settings, **python})
         if not writer.as_json:
-            where = f"cluster {name}" if name else f"a new cluster of {scenario.nodes} nodes"
+            where = f"cluster {name}" if name else f"a new cluster of {scenario.nodes} hosts"
             click.echo(f"{scenario.title}: on {where}", err=True)
         runner = LiveScenarioRunner(
             file=file,

@@ -17,7 +17,7 @@ from shoal.cluster.engine_client import (
 from shoal.cluster.record import ClusterError, require_running_cluster
 from shoal.node.model.address import join_address_and_port
 
-COLUMNS = ("NODE", "CONTAINER", "IMAGE", "STATUS", "ADDRESSES", "PORTS")
+COLUMNS = ("HOST", "CONTAINER", "IMAGE", "STATUS", "ADDRESSES", "PORTS")
 
 EVERYWHERE = ("0.0.0.0", "::")  # noqa: S104 - only compared, never bound
 
@@ -27,7 +27,7 @@ EVERYWHERE = ("0.0.0.0", "::")  # noqa: S104 - only compared, never bound
 @name_option
 @json_option
 def command(ended: bool, name: str, as_json: bool) -> None:
-    """Show the containers of all nodes. `docker ps` covers only one node.
+    """Show the containers of all hosts. `docker ps` covers only one host.
 
     Tasks of services have short names here, such as web.1, which other shoal commands understand.
 

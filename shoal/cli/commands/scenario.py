@@ -50,7 +50,7 @@ def check(files: tuple[Path, ...], as_json: bool) -> int:
         notices = setting_notices(scenario.settings)
         checked.append({"file": str(file), "error": "", "settings": [asdict(notice) for notice in notices]})
         if not as_json:
-            click.echo(f"{file}: {scenario.title} ({scenario.nodes} nodes, {len(scenario.timeline)} steps)")
+            click.echo(f"{file}: {scenario.title} ({scenario.nodes} hosts, {len(scenario.timeline)} steps)")
             for notice in (*notices, *suggestions):
                 click.echo(f"{file}: {notice}")
     if as_json:

@@ -25,7 +25,7 @@ GAP = 2
 """Spaces between columns: few enough that the tables fit in 80 columns."""
 OPEN = "Open on your machine:"
 COLUMNS = (
-    "NODE",
+    "HOST",
     "STATE",
     "ROLE",
     "STORE",
@@ -180,10 +180,10 @@ def render_status(gathered: dict[str, Any]) -> Group:
 @name_option
 @json_option
 def command(name: str, as_json: bool) -> None:
-    """Show the nodes of a cluster, and the services of its swarm.
+    """Show the hosts of a cluster, and the services of its swarm.
 
-    STORE is the latest etcd revision that the node has seen. SEEN BY is how many other nodes see it
-    alive. RUNNING counts the containers of a node, and the tasks of a service. An asterisk marks the node
+    STORE is the latest etcd revision that the host has seen. SEEN BY is how many other hosts see it
+    alive. RUNNING counts the containers of a host, and the tasks of a service. An asterisk marks the host
     that your docker commands go to.
 
     \b
@@ -210,7 +210,7 @@ def command(name: str, as_json: bool) -> None:
     for line in describe_fast_path(gathered):
         click.echo(line)
     if any(node["current"] for node in nodes):
-        click.echo("* Docker commands in this terminal go to this node.", err=True)
+        click.echo("* Docker commands in this terminal go to this host.", err=True)
     else:
         first = nodes[0]["name"]
         print_next_step(docker_env_command(first, name), f"to send docker commands to {first}")

@@ -14,15 +14,15 @@ from shoal.cluster.record import NodeEntry, require_running_cluster
 
 
 @click.command()
-@click.argument("node", type=NODE)
+@click.argument("node", metavar="HOST", type=NODE)
 @click.argument("network", required=False, default="")
 @name_option
 @json_option
 def command(node: str, network: str, name: str, as_json: bool) -> None:
-    """Show the forwarding tables of a node.
+    """Show the forwarding tables of a host.
 
-    The tables map each MAC address to a port or a node, and list the ARP requests that the node answers
-    itself. For networks with services, they also show the tasks behind the node's load balancer.
+    The tables map each MAC address to a port or a host, and list the ARP requests that the host answers
+    itself. For networks with services, they also show the tasks behind the host's load balancer.
 
     \b
     shoal tables node-1
@@ -55,7 +55,7 @@ def command(node: str, network: str, name: str, as_json: bool) -> None:
             )
         if segment.neighbors:
             print_table(
-                ("  ADDRESS", "MAC", "NODE"),
+                ("  ADDRESS", "MAC", "HOST"),
                 [("  " + n.address, n.mac, nodes.get(n.vtep, n.vtep)) for n in segment.neighbors],
             )
         if segment.back_ends:

@@ -19,7 +19,7 @@ from shoal.cluster.record import require_running_cluster
 
 
 @click.command()
-@click.argument("source", metavar="NODE/CONTAINER", type=NODE)
+@click.argument("source", metavar="HOST/CONTAINER", type=NODE)
 @click.argument("destination", metavar="DESTINATION[:PORT]")
 @name_option
 @json_option
@@ -35,7 +35,7 @@ def command(source: str, destination: str, name: str, as_json: bool) -> None:
     cluster = require_running_cluster(name)
     node, slash, container = source.partition("/")
     if not slash or not container:
-        raise click.UsageError("name a node and a container, as in node-1/web")
+        raise click.UsageError("name a host and a container, as in node-1/web")
     entry = cluster.node_by_name(node)
     walk = trace(
         cluster, entry, resolve_container_names(container, list_node_containers(entry) or ())[0], destination

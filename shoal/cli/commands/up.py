@@ -25,10 +25,10 @@ from shoal.web.address import serve_live_page_on_demand
 
 @click.command()
 @click.option(
-    "--hosts", "--nodes", "nodes", default=3, show_default=True, help="Number of nodes, at most 50."
+    "--hosts", "--nodes", "nodes", default=3, show_default=True, help="Number of hosts, at most 50."
 )
 @click.option(
-    "--managers", default=3, show_default=True, help="Number of nodes that are managers of the swarm."
+    "--managers", default=3, show_default=True, help="Number of hosts that are managers of the swarm."
 )
 @click.option(
     "--no-swarm", is_flag=True, help="Start standalone hosts. You can form a swarm with `docker swarm init`."
@@ -38,7 +38,7 @@ from shoal.web.address import serve_live_page_on_demand
     "lease_s",
     default=3.0,
     show_default=True,
-    help="Seconds after which a silent node counts as down.",
+    help="Seconds after which a silent host counts as down.",
 )
 @click.option(
     "--simulated", is_flag=True, help="Run on virtual time, in one process, without etcd or open ports."
@@ -74,7 +74,7 @@ from shoal.web.address import serve_live_page_on_demand
     multiple=True,
     metavar="SETTING=VALUE",
     callback=lambda _context, _option, texts: _parse_settings(texts),
-    help="Change a setting of all nodes, such as log_level=debug. Can be repeated.",
+    help="Change a setting of all hosts, such as log_level=debug. Can be repeated.",
 )
 @click.option(
     "--no-internet",
@@ -92,7 +92,7 @@ from shoal.web.address import serve_live_page_on_demand
 @python_interpreter_option
 @click.option("--broker", metavar="HOST:PORT", help="Publish telemetry to this MQTT broker.")
 @click.option("--no-broker", is_flag=True, help="Do not publish telemetry.")
-@click.option("-d", "--detach", is_flag=True, help="Run in the background. Return when all nodes are ready.")
+@click.option("-d", "--detach", is_flag=True, help="Run in the background. Return when all hosts are ready.")
 @name_option
 def command(
     name: str, detach: bool, no_swarm: bool, no_broker: bool, python: dict[str, str], **options: Any
@@ -185,7 +185,7 @@ def _start_or_resume(requested: ClusterOptions, stopped: Cluster | None, *, is_s
         click.echo(f"Resumed cluster {name} with its data.", err=True)
         _report_changes(stopped, cluster)
     ready = sum(entry.state == "ready" for entry in cluster.nodes)
-    count = "1 node" if ready == 1 else f"{ready} nodes"
+    count = "1 host" if ready == 1 else f"{ready} hosts"
     click.echo(f"Cluster {name}: {count} ready in {time.monotonic() - begun:.1f} s.", err=True)
     return cluster
 

@@ -43,7 +43,7 @@ def show_host_info(tour: Tour) -> None:
     tour.print_output(f"{info['Name']}: engine {info['ServerVersion']}, network drivers {', '.join(drivers)}")
     swarm = info["Swarm"]
     tour.print_output(
-        f"swarm {swarm['LocalNodeState']}, {swarm['Nodes']} nodes, {swarm['Managers']} managers"
+        f"swarm {swarm['LocalNodeState']}, {swarm['Nodes']} hosts, {swarm['Managers']} managers"
     )
     for network in sorted(
         tour.engine_client("node-1").request_json("GET", "/networks"), key=lambda network: network["Name"]
@@ -55,7 +55,7 @@ def show_host_info(tour: Tour) -> None:
         "the drivers are bridge, host, macvlan, null and overlay",
         {"bridge", "host", "macvlan", "null", "overlay"} <= set(drivers),
     )
-    tour.report_check_result("three nodes form the swarm", swarm["Nodes"] == 3)
+    tour.report_check_result("three hosts form the swarm", swarm["Nodes"] == 3)
 
 
 def show_real_programs(tour: Tour) -> None:

@@ -63,7 +63,7 @@ class EspKeyFileWriter:
         """Return a message that tells the user how many keys were written to the file."""
         if not self._count:
             return (
-                f"No keys were added to {self._path}: the capture has no ESP packet that a node could open."
+                f"No keys were added to {self._path}: the capture has no ESP packet that a host could open."
             )
         noun = "key" if self._count == 1 else "keys"
         return f"{self._count} ESP {noun} added to {self._path}"

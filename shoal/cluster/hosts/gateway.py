@@ -69,7 +69,7 @@ class Gateway:
                 async with timeouts.timeout(members.ANSWER_S):
                     nodes = await members.read_nodes(self._store, cluster, cluster.etcd_endpoints)
                 if not nodes:
-                    raise ValueError("it has no node")
+                    raise ValueError("it has no host")
                 cluster.nodes = nodes
             except (StoreError, TimeoutError, ValueError) as error:
                 reason = str(error) or "it does not answer"

@@ -36,7 +36,7 @@ async def serve_operators(hosts: Mapping[socket.socket, OpenHost]) -> None:
     servers = []
     for listening, new_host in hosts.items():
         certificates = new_host().config.certificates
-        assert certificates is not None, "a node without certificates has no operator port"
+        assert certificates is not None, "a host without certificates has no operator port"
         context = tls_server_context(certificates, verifies_clients=True, protocols=(protocol.CALLS,))
         accept = relay.tls_protocol_factory(context, partial(_serve_operator, new_host))
         servers.append(await asyncio.get_running_loop().create_server(accept, sock=listening))

@@ -133,7 +133,7 @@ class HostSupervisor:
         """Return an exit code if a child has ended unexpectedly."""
         if self._server and os.waitpid(self._server, os.WNOHANG)[0]:
             print(
-                f"node {self._entry.config.name} ends: the server of its operator port has died",
+                f"host {self._entry.config.name} ends: the server of its operator port has died",
                 file=sys.stderr,
             )
             self._stop_node()

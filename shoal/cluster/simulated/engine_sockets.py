@@ -53,7 +53,7 @@ class SimulatedEngineApiProxy:
         client.close()
         if isinstance(head, Response) and response_shows_converging_service(request, head):
             await self._driver.advance_virtual_time(POLL_S)
-        return head if isinstance(head, Response) else json_response({"message": "the node stops"}, 503)
+        return head if isinstance(head, Response) else json_response({"message": "the host stops"}, 503)
 
 
 class _DockerClientRelay:

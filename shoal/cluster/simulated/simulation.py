@@ -263,7 +263,7 @@ class Simulation:
                     self.entries.append((self.elapsed_virtual_seconds, recording.Ended(ask.client)))
             else:
                 self.world.log.emit(ask.node, "node.bug", {"task": ask.path, "error": repr(error)})
-                message = f"{ask.method} {ask.path} met a bug in the node: {error!r}"
+                message = f"{ask.method} {ask.path} met a bug in the host: {error!r}"
                 self._on_output(ask, json_response({"message": message}, 500))
         self.outputs.append((ask.client, StreamControlSignal.END))
 

@@ -82,7 +82,7 @@ def check_cluster_fits_scenario(scenario: model.Scenario, cluster: str) -> None:
             )
         if isinstance(step, RemoveNodeStep):
             raise _unplayable_error(
-                f'it removes a node of cluster "{cluster}". Without --name, Shoal starts a new one'
+                f'it removes a host of cluster "{cluster}". Without --name, Shoal starts a new one'
             )
     if any(network.ingress for network in scenario.networks.values()):
         raise _unplayable_error(
@@ -96,7 +96,7 @@ def check_cluster_fits_scenario(scenario: model.Scenario, cluster: str) -> None:
         )
     if len(entries) < scenario.nodes:
         raise _unplayable_error(
-            f'it needs {scenario.nodes} nodes, but cluster "{cluster}" has {len(entries)}'
+            f'it needs {scenario.nodes} hosts, but cluster "{cluster}" has {len(entries)}'
         )
     names = [entry.config.name for entry in entries]
     for number in range(1, scenario.nodes + 1):

@@ -89,7 +89,7 @@ def check_random_faults_had_effect(drawn: Sequence[FaultEffectProtocol], source:
     shown if no fault was generated at all.
     """
     if not drawn:
-        return Verdict(undecided=(f"{source} drew no fault with this seed: {remedy}",))
+        return Verdict(undecided=(f"{source} generated no fault with this seed: {remedy}",))
     if any(fault.matched for fault in drawn):
         return Verdict()
     first = drawn[0]

@@ -134,7 +134,7 @@ def placement_problems(
     )
     permitted = permitted_hosts(service, hosts)
     if not permitted:
-        yield f"no node of this scenario meets deploy.placement of {name} ({written}): change it, or nodes"
+        yield f"no host of this scenario meets deploy.placement of {name} ({written}): change it, or nodes"
     elif wrong := next((host for host in (*placed, *chosen) if host not in permitted), ""):
         yield f"{wrong} does not meet deploy.placement of {name} ({written}): leave {name} out of place"
     if (foreign := unsupported_constraints(service)) and not placed:

@@ -100,7 +100,7 @@ def _placement_problems(project: ComposeProjectOnHosts) -> Iterator[Problem]:
             yield ("place", name), f"name {'a' if name in every else 'one'} host for {name}"
         for node in as_host_tuple(nodes):
             if node not in project.nodes:
-                yield ("place", name), f'there is no node "{node}" in this scenario'
+                yield ("place", name), f'there is no host "{node}" in this scenario'
     for name, service in every.items():
         placed = as_host_tuple(project.place.get(name, ()))
         for reason in deploy.placement_problems(name, service, placed, project.hosts_of(name), project.nodes):

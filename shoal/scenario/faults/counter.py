@@ -47,8 +47,8 @@ _ADVICE = {
     Plane.TRACKING: "no container with connections ended meanwhile: remove one during the fault",
     Plane.BALANCERS: "no task stopped meanwhile: scale or update a service during the fault",
 }
-_NO_PACKET = "no packet of a container met it: add traffic, make it longer, or check its nodes and names"
-_NO_CALL = "no call or change of the store met it: make it longer, or change something meanwhile"
+_NO_PACKET = "no packet of a container met it: add traffic, make it longer, or check its hosts and names"
+_NO_CALL = "no call or change of the store met it: make it longer, or change something during the fault"
 _NO_MATCHING_CALL = "no call of this kind met it: add traffic, make it longer, or check its request and names"
 _NO_DISK_CALL = "no program met it: a slow disk delays fsync, a full or failing one refuses writes and fsync"
 
@@ -273,14 +273,14 @@ def _should_count_node_internal_calls(
 def _advice_for_ineffective_fault(fault: Fault, step: FaultStep, subject: SystemUnderTest) -> str:
     """Return a hint that tells the user why a fault may have had no effect, and what to change."""
     if not fault.shares:
-        return "its nodes were down: choose another time"
+        return "its hosts were down: choose another time"
     is_own = set(fault.planes) <= {*OWN_PLANES}
     if not (is_own or subject.services or step.containers):
         for side in node_groups_of(step):
             if not fault.hosts & {*side}:
                 return _advice_for_nodes_without_containers(side)
     if unknown := [share.node for share in fault.shares if share.count is None or not share.is_exact]:
-        return f"the last counts of {', '.join(unknown)} are unknown: keep the node up meanwhile"
+        return f"the last counts of {', '.join(unknown)} are unknown: keep the host up during the fault"
     if isinstance(step, CallFaultStep):
         return _NO_MATCHING_CALL
     return _NO_CALL if is_own else _ADVICE.get(fault.planes[0], _NO_PACKET)

@@ -25,7 +25,7 @@ class DnsInvariant(PeerEntriesInvariant):
 
     name = "names"
     description = (
-        "A name server knows the endpoints of all living nodes in its own network, and no others, "
+        "A name server knows the endpoints of all living hosts in its own network, and no others, "
         f"within {SETTLE_S:g} s."
     )
     within_s = SETTLE_S

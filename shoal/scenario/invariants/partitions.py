@@ -18,7 +18,7 @@ class PartitionBlocksFramesInvariant(Invariant):
     """Finds frames that cross a partition which is active in the snapshots before and after the frame."""
 
     name = "cuts"
-    description = "While a partition is active, no frame arrives from the nodes that it cuts off."
+    description = "While a partition is active, no frame arrives from the hosts that it cuts off."
 
     def __init__(self) -> None:
         super().__init__()
@@ -89,6 +89,6 @@ class NoSilentFrameLossInvariant(Invariant):
         }
         if snapshot.lost_datagrams:
             problems[ProblemKey("wire")] = (
-                f"{snapshot.lost_datagrams} datagrams disappeared between the nodes"
+                f"{snapshot.lost_datagrams} datagrams disappeared between the hosts"
             )
         return self.violations_past_grace_period(snapshot.at, problems)

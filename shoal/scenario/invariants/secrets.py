@@ -18,7 +18,7 @@ class SecretAccessInvariant(Invariant):
 
     name = "secrets"
     description = (
-        f"Only managers and nodes with a task that has a secret can read it, {SETTLE_S:g} s after a change."
+        f"Only managers and hosts with a task that has a secret can read it, {SETTLE_S:g} s after a change."
     )
 
     def find_violations(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:

@@ -54,7 +54,7 @@ class ReplicaCountInvariant(Invariant):
     name = "replicas"
     description = (
         f"Within {SETTLE_S:g} s after a change, a service has as many tasks as it wants, one in each slot, "
-        "and only on nodes that may run them."
+        "and only on hosts that may run them."
     )
 
     def find_violations(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:

@@ -27,7 +27,7 @@ class ForwardingTableInvariant(PeerEntriesInvariant):
 
     name = "tables"
     description = (
-        "Forwarding and neighbor tables have an entry for every endpoint of a living node, "
+        "Forwarding and neighbor tables have an entry for every endpoint of a living host, "
         f"and no others, within {SETTLE_S:g} s."
     )
     within_s = SETTLE_S
@@ -148,17 +148,17 @@ def _table_entry_mismatches(
     for mac, vtep in remote.items():
         yield (
             ProblemKey("forwarding", mac),
-            f"frames for {mac} go to {vtep}, but no living node has an endpoint with this address",
+            f"frames for {mac} go to {vtep}, but no living host has an endpoint with this address",
         )
     for address, mac in neighbors.items():
         yield (
             ProblemKey("ARP", address),
-            f"ARP for {address} is answered with {mac}, but no living node has such an endpoint",
+            f"ARP for {address} is answered with {mac}, but no living host has such an endpoint",
         )
     own = subnet.macs.get(node.name, {})
     for mac, address in own.items():
         if mac not in tables.local:
-            yield ProblemKey("port", mac), f"no port for the node's own endpoint {mac} ({address})"
+            yield ProblemKey("port", mac), f"no port for the host's own endpoint {mac} ({address})"
     for mac in tables.local:
         if mac not in own and not subnet.routed:
             yield ProblemKey("port", mac), f"a port for {mac}, which is not in the store"

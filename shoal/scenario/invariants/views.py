@@ -24,8 +24,8 @@ class MembershipInvariant(ConvergenceInvariant):
 
     name = "members"
     description = (
-        f"A living node becomes a member within {SETTLE_S:g} s. A dead node is no member any more "
-        f"{SETTLE_S:g} s after its lease has expired. No lease outlives its node."
+        f"A living host becomes a member within {SETTLE_S:g} s. A dead host is no member any more "
+        f"{SETTLE_S:g} s after its lease has expired. No lease outlives its host."
     )
 
     def find_violations(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
@@ -62,7 +62,7 @@ class ViewMatchesStoreInvariant(ConvergenceInvariant):
     """
 
     name = "views"
-    description = f"Every node that reaches the store has the same state as the store within {SETTLE_S:g} s."
+    description = f"Every host that reaches the store has the same state as the store within {SETTLE_S:g} s."
     within_s = SETTLE_S
 
     def find_violations(self, snapshot: SwarmSnapshot) -> Iterable[Finding]:
@@ -129,8 +129,8 @@ class EndpointsMatchStoreInvariant(Invariant):
 
     name = "held"
     description = (
-        "Every endpoint of a running container is in the store, and every endpoint of a living node in the "
-        f"store belongs to a running container or to the node itself, within {SETTLE_S:g} s. "
+        "Every endpoint of a running container is in the store, and every endpoint of a living host in the "
+        f"store belongs to a running container or to the host itself, within {SETTLE_S:g} s. "
         f"On a live cluster, a container has {START_S:g} s to start or end."
     )
     within_s = SETTLE_S

@@ -41,3 +41,8 @@ class BusiestSenderFinder:
                     interfaces = json.loads(answer.text).get("networks", {})
                     count += sum(interface["tx_packets"] for interface in interfaces.values())
         return count
+
+
+def describe_busiest(candidates: Sequence[str]) -> str:
+    """Return the role `busiest=a,b,c` in words."""
+    return f"the member of {', '.join(candidates)} that sends the most packets"

@@ -15,7 +15,7 @@ from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.observers.leaders import describe_split_brain, roles_allowing_only_one_holder
-from shoal.scenario.observers.senders import BusiestSenderFinder
+from shoal.scenario.observers.senders import BusiestSenderFinder, describe_busiest
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.results.result import WatchAnswer
 from shoal.scenario.schema.background import ScenarioWatch
@@ -192,11 +192,12 @@ class WatchRecorder:
         for role in roles_of(step):
             if candidates := busiest_candidates(role, self.specs):
                 name = await self._senders.find_busiest(candidates)
+                holder = describe_busiest(candidates)
             else:
-                name = await self.find_role_holder(role, within_s)
+                name, holder = await self.find_role_holder(role, within_s), role
             placed = self._docker.containers.get(name)
             holders[role] = name, placed.node if placed else name
-            self._say(f"{role} is {name}, on {placed.node}" if placed else f"{role} is {name}")
+            self._say(f"{holder} is {name}, on {placed.node}" if placed else f"{holder} is {name}")
         return with_resolved_roles(step, holders) if holders else step, {
             role: holder[0] for role, holder in holders.items()
         }

@@ -59,12 +59,12 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
         if self.longest_partition_s:
             yield f"The longest partition lasted {self.longest_partition_s:.1f} s."
         if self.absences:
-            absences = f"{counted(self.absences, 'fault')} that took one away"
-            yield f"The system went on without a member in {self.went_on:,} of {absences}."
+            absences = f"{counted(self.absences, 'fault')} that killed, paused or cut off a member"
+            yield f"The other members kept confirming writes during {self.went_on:,} of {absences}."
         if idle := [kind for kind in self.drawn_kinds if kind not in self.effective_kinds]:
-            yield f"Drawn, but touched nothing: {', '.join(idle)}."
+            yield f"Fault kinds that were injected, but touched nothing: {', '.join(idle)}."
         if self.never_drawn:
-            yield f"Never drawn: {', '.join(self.never_drawn)}."
+            yield f"Fault kinds never injected: {', '.join(self.never_drawn)}."
 
     def _describe_points(self) -> str:
         least, hit = "at least " if self.may_lack_points else "", set(self.hit_points)

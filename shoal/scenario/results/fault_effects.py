@@ -73,6 +73,7 @@ class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
         return f"{self.what}: {'; '.join(part for part in parts if part)}"
 
     def _describe_affected_count(self) -> str:
+        unit = "host" if self.unit == "node" else self.unit
         least = "at least " if self.is_lower_bound else ""
         if not self.matched:
             text = "touched nothing"
@@ -81,12 +82,12 @@ class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
             elif self.swarm_hits:
                 text += " of yours"
         elif self.hits == self.matched:
-            text = f"touched {least}{counted(self.hits, self.unit)}"
+            text = f"touched {least}{counted(self.hits, unit)}"
         else:
-            text = f"touched {least}{self.hits:,} of {counted(self.matched, self.unit)}"
+            text = f"touched {least}{self.hits:,} of {counted(self.matched, unit)}"
         if self.swarm_hits:
             calls = counted(self.swarm_hits, "call")
-            text += f", {'and' if self.matched else 'only'} {calls} of Shoal's own nodes"
+            text += f", {'and' if self.matched else 'only'} {calls} of Shoal's own hosts"
         return text if self.is_over else f"{text} so far"
 
 
@@ -122,7 +123,7 @@ def count_faults_on_working_system(effects: Sequence[FaultEffect]) -> tuple[int,
 
 def describe_fault_timing(on_working: int, known: int) -> str:
     """Format the summary line that says how many random faults hit a working system."""
-    return f"{on_working:,} of {counted(known, 'random fault')} met a working system"
+    return f"{on_working:,} of {counted(known, 'random fault')} began while the system was working"
 
 
 def list_paths(paths: Sequence[str], count: int, most: int = 5) -> str:

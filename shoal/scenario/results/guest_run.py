@@ -97,7 +97,7 @@ class GuestRun(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def confirmation(self) -> str:
         """A message saying that a replay reproduced this run exactly, or "" if that was not confirmed."""
-        same = f"the seed has repeated: the same {self.calls:,} system calls, and the same output"
+        same = f"the replay was identical: the same {self.calls:,} system calls, and the same output"
         return same if self.has_repeated else ""
 
     def describe_replay_mismatch(self, wanted: str, named: Sequence[str] = ()) -> str:

@@ -87,7 +87,7 @@ def _chaos_disk_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Ke
     if chaos.disk and "power-failure" not in kinds:
         yield (
             (*key, "disk"),
-            "this entry draws no power failure: allow that kind, and name containers that have `data`",
+            "this entry generates no power failure: allow that kind, and name containers that have `data`",
         )
     if chaos.nodes and "crash-point" in chaos.kinds:
         yield (*key, "do"), "only a container has crash points: write containers for crash-point"
@@ -108,14 +108,14 @@ def chaos_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Key) -> 
     if not kinds:
         yield (*key, "do"), "it does nothing: write kinds of faults, such as [partition, kill]"
     if {"partition", "one-way"} & kinds and len({*targets}) == 1 and not is_role(targets[0]):
-        yield (*key, "do"), "a cut needs two sides: name a second node or container"
+        yield (*key, "do"), "a cut needs two sides: name a second host or container"
     if chaos.nodes and "lose-files" in kinds:
         yield (*key, "do"), "only a container can lose its files: write containers for lose-files"
     for shape, least in LEAST_MEMBERS.items():
         if shape in kinds and (len({*targets}) < max(least, len(targets)) or any(map(is_role, targets))):
             yield (*key, "do"), f"a {shape} needs at least {least} members, each named once, and no role"
     if "ring" in kinds and chaos.containers:
-        yield (*key, "do"), "a ring is one of nodes: give each container a node, and write those in nodes"
+        yield (*key, "do"), "a ring consists of hosts: give each container a host, and write those in nodes"
     takes_several = kinds & {"kill", "pause", "restart", "lose-files", "auto", "power-failure", "crash-point"}
     if chaos.pick == () or (chaos.pick not in (None, ("one",)) and not takes_several):
         yield (*key, "pick"), "it says how many targets a kill, pause or restart hits, as in [one, majority]"

@@ -45,7 +45,7 @@ class EngineFeature(Enum):
     CLOCKS = "`clock-skew` for real programs"
     LOCAL = "`exec` with `local`"
     FINDING = "`finding`"
-    MANY_NODES = f"more than {REAL_NODES_MAX} nodes"
+    MANY_NODES = f"more than {REAL_NODES_MAX} hosts"
     WHOLE_DISK = "`disk` without a `data` folder"
 
 
@@ -73,7 +73,7 @@ class EngineRequirement:
 def needs(scenario: Scenario) -> Iterator[EngineRequirement]:
     """Yield the engine features that a scenario needs, as far as they are known before the run."""
     if scenario.nodes > REAL_NODES_MAX:
-        reason = f"{scenario.nodes} nodes are too many for one machine ({REAL_NODES_MAX} at most)"
+        reason = f"{scenario.nodes} hosts are too many for one machine ({REAL_NODES_MAX} at most)"
         yield EngineRequirement(EngineFeature.MANY_NODES, ("nodes",), reason)
     if scenario.finding:
         yield EngineRequirement(EngineFeature.FINDING, ("finding",), "its experiments run in real time")

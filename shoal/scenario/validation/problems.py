@@ -46,7 +46,7 @@ def problems(scenario: Scenario) -> Iterator[Problem]:
     The order matters, because only the first error is shown to the user.
     """
     if not 1 <= scenario.nodes <= model.NODES_MAX:
-        yield ("nodes",), f"a scenario has 1 to {model.NODES_MAX} nodes, not {scenario.nodes}"
+        yield ("nodes",), f"a scenario has 1 to {model.NODES_MAX} hosts, not {scenario.nodes}"
         return
     if not scenario.compose:  # else only Compose knows the names: see project.py
         if scenario.place:
@@ -94,9 +94,9 @@ class _UndefinedNameChecker:
     def find_name_errors(self) -> Iterator[Problem]:
         scenario = self._scenario
         for name, network in scenario.networks.items():
-            yield from self._check_names(("networks", name, "on"), network.on, self._nodes, "node")
+            yield from self._check_names(("networks", name, "on"), network.on, self._nodes, "host")
         for name, container in scenario.containers.items():
-            yield from self._check_name(("containers", name, "on"), container.on, self._nodes, "node")
+            yield from self._check_name(("containers", name, "on"), container.on, self._nodes, "host")
             yield from self._check_program(("containers", name), container)
         for name, service in scenario.services.items():
             yield from self._check_service(("services", name), service)
@@ -136,14 +136,14 @@ class _UndefinedNameChecker:
     def _check_service(self, key: Key, service: ScenarioService) -> Iterator[Problem]:
         yield from self._check_program(key, service)
         if service.mode == "global" and service.replicas is not None:
-            yield (*key, "replicas"), "a global service runs once on each node: leave out replicas"
+            yield (*key, "replicas"), "a global service runs once on each host: leave out replicas"
         for number, port in enumerate(service.publish):
             if not _SERVICE_PORT.fullmatch(port):
                 yield (*key, "publish", number), f'"{port}" is no port of a service: write it as in 8080:80'
 
     def _check_step(self, key: Key, step: model.AnyStep) -> Iterator[Problem]:
         for path, node in nodes_named_in_step(step):
-            yield from self._check_name((*key, *path), node, self._nodes, "node")
+            yield from self._check_name((*key, *path), node, self._nodes, "host")
         yield from step_problems(step, key)
         if isinstance(step, model.LifecycleStep) and has_several_targets(step):
             yield from self._check_names((*key, "containers"), step.containers, self._containers, "container")
@@ -179,7 +179,7 @@ class _UndefinedNameChecker:
             yield (*key, "loses_files"), "only a container can lose its files: write container, not node"
 
     def _check_chaos(self, key: Key, chaos: ScenarioChaos) -> Iterator[Problem]:
-        yield from self._check_names((*key, "nodes"), chaos.nodes, self._nodes, "node")
+        yield from self._check_names((*key, "nodes"), chaos.nodes, self._nodes, "host")
         yield from self._check_names((*key, "containers"), chaos.containers, self._containers, "container")
         if chaos.runs_in:
             yield from self._check_name((*key, "runs_in"), chaos.runs_in, self._containers, "container")
@@ -208,7 +208,7 @@ class _UndefinedNameChecker:
             for candidate in busiest_candidates(name, self._scenario.watch):
                 if candidate not in known:
                     yield key, f'there is no {what} "{candidate}" in this scenario'
-        may_be_role = key[0] in ("timeline", "chaos") and what in ("container", "node")
+        may_be_role = key[0] in ("timeline", "chaos") and what in ("container", "host")
         if name not in known and not (may_be_role and is_role(name) and key[2:] != ("container", "on")):
             yield key, f'there is no {what} "{name}" in this scenario'
 

@@ -17,6 +17,7 @@ from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.findings import TryFinding
+from shoal.trial.labels import for_display
 from shoal.trial.live.deployment import require_published_ports_free
 from shoal.trial.live.hosting import run_experiments_on_live_cluster
 from shoal.trial.result import TESTS, ExperimentResultRow
@@ -33,6 +34,7 @@ class _Story:
     began: float = field(default_factory=time.monotonic)
 
     def show_progress(self, text: str) -> None:
+        text = for_display(text)
         self.lines.append(line := Line(at=time.monotonic() - self.began, who="scenario", what=text))
         self.emit(line.at, text)
 

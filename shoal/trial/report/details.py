@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from shoal.judge.verdict import Line
 from shoal.scenario.results.failed_tests import failed_tests
 from shoal.trial.findings import TryFinding
+from shoal.trial.labels import for_display
 from shoal.trial.result import ExperimentResultRow
 
 
@@ -30,7 +31,7 @@ def finding_detail_lines(
     ``accept`` are the options to accept it, if it stands for several findings.
     """
     if row:
-        yield f"Experiment {row.name}: {row.effect}"
+        yield for_display(f"Experiment {row.name}: {row.effect}")
     yield from finding.evidence
     yield from _printed_lines(row.output if row else "", count, finding.log_lines[:count])
     if finding.remedy:

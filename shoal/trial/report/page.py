@@ -6,6 +6,7 @@ import msgspec
 from msgspec.structs import asdict, replace
 
 from shoal.masking.known import known_secrets
+from shoal.trial.labels import for_display
 from shoal.trial.report.calls import describe_measurements
 from shoal.trial.report.details import row_of
 from shoal.trial.report.groups import group_findings, worst_first
@@ -20,7 +21,12 @@ def try_report_html(result: TryCommandResult, again: str) -> str:
     for group in group_findings(result.findings):
         row = row_of(group.shown, result.rows)
         found.append(
-            {**asdict(group.shown), "accept": group.accept_options, "output": row.output if row else ""}
+            {
+                **asdict(group.shown),
+                "experiment": for_display(group.shown.experiment),
+                "accept": group.accept_options,
+                "output": row.output if row else "",
+            }
         )
     shown = {
         **asdict(result),
@@ -32,6 +38,12 @@ def try_report_html(result: TryCommandResult, again: str) -> str:
             replace(finding, calls=(), control_calls=(), log_lines=()) for finding in result.findings
         ),
         "calls": [{**asdict(call), "measured": describe_measurements(call)} for call in result.calls],
+        "rows": [
+            {**asdict(row), "fault": for_display(row.fault), "effect_text": for_display(row.effect)}
+            for row in result.rows
+        ],
+        "not_tested": [replace(gap, what=for_display(gap.what)) for gap in result.not_tested],
+        "left_out": [*map(for_display, result.left_out)],
         "again": again,
     }
     return page_html(msgspec.json.encode({"tried": shown}, enc_hook=float))

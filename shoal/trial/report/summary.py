@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from shoal.judge.values import counted
 from shoal.trial.findings import TryFinding
+from shoal.trial.labels import for_display
 from shoal.trial.report.calls import call_lines
 from shoal.trial.report.details import (
     experiment_detail_lines,
@@ -107,14 +108,14 @@ def _failed_row_blocks(result: TryCommandResult) -> Iterator[list[str]]:
     for row in _failed_rows(result):
         count = 0 if row.failed_tests in shown else EVIDENCE_LINES
         details = experiment_detail_lines(replace(row, new_lines=row.new_lines[:count]), count)
-        yield [f"{row.name}: {row.effect}", *indent_lines(details)]
+        yield [for_display(f"{row.name}: {row.effect}"), *indent_lines(details)]
         shown.add(row.failed_tests)
 
 
 def _doubtful_row_lines(rows: Sequence[ExperimentResultRow]) -> Iterator[str]:
     for row in rows:
         if row.effect == "undecided":
-            yield from (f"{row.name}: undecided", *indent_lines(row.reasons))
+            yield from (f"{for_display(row.name)}: undecided", *indent_lines(row.reasons))
     silences = (
         (f"{caller} has not called {row.service} again", row.name)
         for row in rows
@@ -148,7 +149,7 @@ def _grouped(pairs: Iterable[tuple[str, str]]) -> dict[str, list[str]]:
 
 
 def _short_list(names: Sequence[str]) -> str:
-    count = 1
+    names, count = [*map(for_display, names)], 1
     while count < len(names) and len("; ".join(names[: count + 1])) <= LIST_WIDTH:
         count += 1
     return "; ".join(names[:count]) + (f" and {len(names) - count} more" if names[count:] else "")

@@ -38,7 +38,7 @@ def test_help_says_what_every_setting_means(capsys: pytest.CaptureFixture[str]) 
     with pytest.raises(SystemExit):
         main(["--help"])
     text = " ".join(capsys.readouterr().out.split())
-    assert "--lease-s VALUE How long a silent node counts as alive." in text
+    assert "--lease-s VALUE How long a silent host counts as alive." in text
     assert set(NodeConfig.__struct_fields__) == set(_help_texts())
 
 

@@ -123,7 +123,7 @@ def test_what_is_written_later_counts_and_what_it_replaces_is_not_looked_at(tmp_
         ),
         (
             ["--set", "name=x"],
-            ['--set cannot change name, which is different for each node: see "shoal up --help"'],
+            ['--set cannot change name, which is different for each host: see "shoal up --help"'],
         ),
     ],
 )

@@ -178,7 +178,7 @@ async def test_a_node_whose_port_is_taken_says_so_in_a_sentence(
         taken.listen()
         code, said = await ended(await start(place, started))
     assert code == 1
-    assert said.startswith(f"node node-1 cannot start: TCP port {port} of {address} is in use")
+    assert said.startswith(f"host node-1 cannot start: TCP port {port} of {address} is in use")
     assert "\n" not in said
     assert "node.failed_to_start" in (place.directory / "node.log").read_text()
 
@@ -218,4 +218,4 @@ async def test_a_store_that_cannot_be_reached_as_it_is_written_is_a_sentence(
     place.settings["store"] = ["etcd-1:2379", "etcd-2:2379"]
     code, said = await ended(await start(place, started))
     assert (code, "\n" in said) == (1, False)
-    assert said.startswith("node node-1 cannot start: the setting store is wrong: 'etcd-1:2379': of several")
+    assert said.startswith("host node-1 cannot start: the setting store is wrong: 'etcd-1:2379': of several")

@@ -328,7 +328,7 @@ def test_older_releases_can_never_read_the_key_that_every_new_endpoint_writes() 
 
 def test_what_cannot_be_encrypted_is_refused() -> None:
     async def scenario(world: World) -> None:
-        with pytest.raises(InvalidParameter, match="static_peers of this node have no keys"):
+        with pytest.raises(InvalidParameter, match="static_peers of this host have no keys"):
             await create(world)
         with pytest.raises(InvalidParameter, match="an MTU below 68"):
             await create(world, "tiny", **{MTU: "140"})

@@ -219,7 +219,7 @@ def test_junk_where_numbers_and_addresses_go_on_is_refused_until_it_is_deleted(p
 @pytest.mark.parametrize(
     ("place", "old", "new", "reason"),
     [
-        ("identity", b"engine_id", b"id", "identity in the node's own store cannot be read"),
+        ("identity", b"engine_id", b"id", "identity in the host's own store cannot be read"),
         ("bridge", b'"local"', b'"global"', "in the store cannot be read here"),
         ("bridge", b'enable_icc":"true"', b'enable_icc":"some"', "network bridge cannot be opened again"),
     ],

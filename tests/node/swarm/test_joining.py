@@ -58,13 +58,13 @@ def test_nobody_takes_the_place_of_another() -> None:
         await world.running_agent("node-1").swarm.ensure_join_tokens(AUTHORITY)
         await settle(world)
         good = token(world, "worker")
-        with pytest.raises(Conflict, match="the swarm has a node node-2 already"):
+        with pytest.raises(Conflict, match="the swarm has a host host-2 already"):
             admit(world, good, "node-2")
         taken = world.running_agent("node-2").config.underlay_address
-        with pytest.raises(Conflict, match="is the address of node node-2"):
+        with pytest.raises(Conflict, match="is the address of host host-2"):
             admit(world, good, address=taken)
         for name in ("", "a b", "*.example"):
-            with pytest.raises(InvalidParameter, match="cannot name a node"):
+            with pytest.raises(InvalidParameter, match="cannot name a host"):
                 admit(world, good, name)
 
     play(scenario, nodes=2)
@@ -87,7 +87,7 @@ def test_of_two_who_come_to_two_managers_at_one_moment_one_gets_the_name() -> No
             return "welcome"
 
         said = await asyncio.gather(join("node-1", "10.0.0.8"), join("node-2", "10.0.0.9"))
-        assert sorted(said) == ["another node new is joining at this moment: choose another name", "welcome"]
+        assert sorted(said) == ["another host new is joining at this moment: choose another name", "welcome"]
 
     play(scenario, nodes=2)
 

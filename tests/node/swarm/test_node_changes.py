@@ -85,7 +85,7 @@ def test_a_node_that_lives_is_removed_by_force_and_knows_it() -> None:
         assert removed.swarm.state_for_docker_info().state == "error"
         with pytest.raises(Unavailable, match="not a swarm manager"):
             removed.swarm.nodes()
-        with pytest.raises(NodeError, match="node node-4 does not belong to the swarm"):
+        with pytest.raises(NodeError, match="host node-4 does not belong to the swarm"):
             await start(world, "node-4", "more", "app")
         await removed.containers.remove("lost", force=True)
         await start(world, "node-4", "own", "bridge")

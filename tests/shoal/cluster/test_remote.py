@@ -22,7 +22,7 @@ async def test_what_is_no_swarm_is_a_sentence(tmp_path: Path, monkeypatch: pytes
     try:
         etcd.start()
         await etcd.wait_ready()
-        with pytest.raises(ClusterError, match="has no living node"):
+        with pytest.raises(ClusterError, match="has no living host"):
             await connect("room", [member.client_endpoint], None)
         await store.commit(Transaction((), (Put(keys.NODES + "node-1", b"-"),)))
         with pytest.raises(ClusterError, match="not a NodeRecord"):

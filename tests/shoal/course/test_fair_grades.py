@@ -125,7 +125,7 @@ def test_a_guess_is_marked_as_a_hint(tmp_path):
     rule, seen, hint, _ = (
         mark_in("crash", "9", "a counter that begins anew", tmp_path).student_feedback().splitlines()
     )
-    assert rule == "No id may come twice (step 2)."
+    assert rule == "Every id must be unique (step 2)."
     assert re.fullmatch(r"Seen: .* gives the id .*, as n\d did 0\.00[1-9] s earlier", seen)
     assert hint.startswith("Hint (a common cause, which may not be yours): ")
 

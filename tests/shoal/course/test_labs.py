@@ -143,7 +143,7 @@ def test_a_misspelt_field_gives_no_free_points(tmp_path: Path, docker_cli: str) 
         ("        is: true\n", "", "go together with is"),
         ("<<octet>>", "<<octett>>", "<<octett>> has no value"),
         ("10-200", "many", 'vary "octet" needs a list or a range'),
-        ("on: node-1", "on: node-7", 'there is no node "node-7"'),
+        ("on: node-1", "on: node-7", 'there is no host "node-7"'),
     ],
 )
 def test_a_mistake_in_a_lab_is_told(right: str, wrong: str, error: str) -> None:

@@ -24,7 +24,7 @@ runs:
       - {do: search, faults: [crash], for: 1s}
       - {do: send, body: {type: generate}}
       - {at: 2s, do: send, body: {type: generate}}
-checks: [{name: It, points: 1, conditions: [{why: No id may come twice., run: ids}]}]
+checks: [{name: It, points: 1, conditions: [{why: Every id must be unique., run: ids}]}]
 """
 PROGRAM = """from node import Node, load, save
 node = Node()
@@ -54,7 +54,7 @@ def output_of(command):
 def test_a_failure_has_its_rule_its_faults_and_a_command_that_replays_it(hand_in):
     hand_in(REPLY, SAVE)
     told = output_of("lab check")
-    assert "No id may come twice." in told
+    assert "Every id must be unique." in told
     replayed = output_of(re.search(r"lab replay ids --seed \d+ --schedule crash@2", told)[0])
     for text in (told, replayed):
         assert "1 id is given more than once" in text

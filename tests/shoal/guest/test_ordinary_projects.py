@@ -181,7 +181,7 @@ def test_a_failure_replays_later_in_another_clone_with_another_cache(sh):
     hers = clone(sh, "her home/checkout")
     sh("chmod -R g+w .", hers)
     said = sh(f"umask 002; fails {again}", hers)
-    assert "the seed has repeated" in said
+    assert "the replay was identical" in said
     assert "no replay" not in said
 
     shutil.rmtree(cache / "shoal/guest/inputs")

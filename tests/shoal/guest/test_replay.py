@@ -80,7 +80,7 @@ def test_a_lock_with_leases_fails_only_under_a_wrong_clock(sh):
     said = sh("fails shoal sim skewed.yaml --keep app/kept --report app/it.html --junit app/it.xml")
     assert re.search(r"touched [\d,]+ clock readings", said)
     assert "FAILED: A lock with leases (guest kernel, seed 0" in said
-    assert "the seed has repeated" in said
+    assert "the replay was identical" in said
     assert "latencies and rates mean nothing" in (sh.folder / "app/it.html").read_text()
     assert "<failure" in (sh.folder / "app/it.xml").read_text()
     assert "FAILED" in sh("fails shoal judge app/kept")

@@ -40,7 +40,7 @@ def test_a_short_run_never_passes_a_program_that_any_crash_breaks(ids):
 @pytest.mark.parametrize(
     ("kind", "nodes", "said"),
     [
-        ("partition", 1, "--nemesis drew no fault"),
+        ("partition", 1, "--nemesis generated no fault"),
         ("partition", 3, "right"),
         *(
             (kind, 3, "no fault of --nemesis touched")

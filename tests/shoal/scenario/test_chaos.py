@@ -44,7 +44,7 @@ def test_each_seed_has_its_own_faults_and_always_the_same(what: str) -> None:
     ("what", "reason"),
     [
         ("do: [kill]", "either nodes or containers"),
-        ("nodes: [node-9], do: [kill]", 'no node "node-9"'),
+        ("nodes: [node-9], do: [kill]", 'no host "node-9"'),
         ("nodes: [node-1], do: [lose-files]", "write containers for lose-files"),
         ("nodes: [node-1], do: [explode]", "explode"),
         ("nodes: [node-1], do: []", "it does nothing"),

@@ -97,8 +97,8 @@ def test_constraints_choose_the_host(constraints: list[str], host: str) -> None:
 @pytest.mark.parametrize(
     ("place", "service", "reason"),
     [
-        ({}, placement("node.hostname==node-7"), "no node of this scenario meets"),
-        ({}, placement("node.platform.os==windows"), "no node of this scenario meets"),
+        ({}, placement("node.hostname==node-7"), "no host of this scenario meets"),
+        ({}, placement("node.platform.os==windows"), "no host of this scenario meets"),
         (
             {"web": "node-3"},
             placement("node.hostname==node-2"),
@@ -114,7 +114,7 @@ def test_constraints_choose_the_host(constraints: list[str], host: str) -> None:
         ({"web-3": "node-1"}, placement(), 'no service "web-3": the project has web, web-2'),
         ({"web-2": ("node-1", "node-2")}, placement(), "name one host for web-2"),
         ({"web": ()}, placement(), "name a host for web"),
-        ({"web": ("node-1", "node-4")}, placement(), 'there is no node "node-4"'),
+        ({"web": ("node-1", "node-4")}, placement(), 'there is no host "node-4"'),
         ({"web": ("node-1", "node-2", "node-3")}, placement(), "place has 3 hosts for web"),
         ({"web": "node-2"}, {"deploy": {"mode": "global"}}, "deploy.mode global"),
     ],

@@ -60,10 +60,10 @@ def test_the_summary_and_the_json_have_the_count(tmp_path: Path) -> None:
         ("{at: 1s, do: kill, node: node-3, for: 1s}", "no container is on node-3"),
         ("{at: 1s, do: pause, node: node-3, for: 1s}", "no container is on node-3"),
         ("{at: 1s, do: loss, rate: 1, containers: [quiet], to: [web], for: 1s}", "add traffic"),
-        ("{at: 1s, do: loss, rate: 1, networks: [pap], for: 1s}", "check its nodes and names"),
+        ("{at: 1s, do: loss, rate: 1, networks: [pap], for: 1s}", "check its hosts and names"),
         ("{at: 1s, do: name-server-silent, on: [node-1], for: 1s}", "no container asked for a name"),
         ("{at: 1s, do: port-dead, for: 1s}", "nobody asked for a published port"),
-        ("{at: 1s, do: watch-stalled, for: 1s}", "change something meanwhile"),
+        ("{at: 1s, do: watch-stalled, for: 1s}", "change something during the fault"),
     ],
 )
 def test_a_written_fault_that_touches_nothing_is_no_pass(step: str, advice: str) -> None:
@@ -76,7 +76,7 @@ def test_a_written_fault_that_touches_nothing_is_no_pass(step: str, advice: str)
 
 def test_heartbeats_count_only_where_the_swarm_is_tested() -> None:
     (fault,) = played(EMPTY_CUT).faults
-    assert f"touched nothing of yours, only {fault.swarm_hits} calls of Shoal's own nodes" in str(fault)
+    assert f"touched nothing of yours, only {fault.swarm_hits} calls of Shoal's own hosts" in str(fault)
     assert played(EMPTY_CUT, "{at: 5s, do: expect, converged: true}", base=SWARM).passed
     assert played(EMPTY_CUT.replace("for:", "planes: [control], for:")).passed
 
@@ -101,7 +101,7 @@ def test_a_fault_for_a_dead_node_is_idle() -> None:
     result = played(
         "{at: 0s, do: kill, node: node-1, for: 3s}", "{at: 1s, do: loss, rate: 1, on: [node-1], for: 1s}"
     )
-    assert "its nodes were down" in result.undecided[0]
+    assert "its hosts were down" in result.undecided[0]
 
 
 def test_two_faults_with_one_id_have_counts_of_their_own() -> None:
@@ -131,7 +131,7 @@ def test_one_drawn_fault_must_touch_something() -> None:
     lonely = chaos("lonely").replace("containers:\n", "containers:\n  lonely: {on: node-3}\n")
     assert "no fault of chaos touched anything" in play(parse(lonely)).result.undecided[0]
     none = chaos("web", "every: [1h, 1h], until: 1ms")
-    assert "chaos drew no fault" in play(parse(none)).result.undecided[0]
+    assert "chaos generated no fault" in play(parse(none)).result.undecided[0]
 
 
 def test_a_drawn_scenario_is_written_as_an_ordinary_one() -> None:

@@ -55,7 +55,7 @@ def test_a_good_file_is_read() -> None:
     [
         ("title: Two hosts part\n", "", (1, 1), "title"),
         ("nodes: 3", "nodes: three", (2, 1), "a whole number is expected"),
-        ("nodes: 3", "nodes: 0", (2, 1), "1 to 1000 nodes"),
+        ("nodes: 3", "nodes: 0", (2, 1), "1 to 1000 hosts"),
         ("nodes: 3", "nodes: 3\nnodes: 4", (3, 1), 'duplicate key "nodes"'),
         (
             "driver: overlay",
@@ -63,7 +63,7 @@ def test_a_good_file_is_read() -> None:
             (4, 9),
             '"drivers" means nothing here: did you mean "driver"?',
         ),
-        ("on: node-1", "on: node-9", (6, 11), 'no node "node-9"'),
+        ("on: node-1", "on: node-9", (6, 11), 'no host "node-9"'),
         ("network: app, image", "network: apx, image", (6, 23), 'no network "apx"'),
         ("every: 500ms", "every: 500", (9, 28), '"500" is no time'),
         ("every: 500ms", "every: 0s", (9, 28), "traffic comes every"),
@@ -71,7 +71,7 @@ def test_a_good_file_is_read() -> None:
         ("at: 5s", "at: -5s", (11, 5), "nothing happens before the start"),
         ("at: 5s", "at: 7s", (16, 6), "the timeline goes forward"),
         ("[node-3]]", "[node-2]]", (11, 5), "more than one group"),
-        ("[node-3]]", "[node-4]]", (13, 33), 'no node "node-4"'),
+        ("[node-3]]", "[node-4]]", (13, 33), 'no host "node-4"'),
         ("planes: [data]", "planes: [clock]", (11, 5), "makes no sense on the clock plane"),
         ("planes: [data]", "planes: [dta]", (14, 14), 'did you mean "data"?'),
         ("for: 1m", "for: 2h", (11, 5), "at most 3600 seconds"),

@@ -97,7 +97,9 @@ def test_its_faults_meet_a_working_system_where_those_by_the_clock_do_not():
         text = "\n".join(summary(scenario, result))
         assert not any("for a new write" in line.what for line in result.story)
         assert "came late" not in text
-        working, faults = re.search(r"(\d+) of (\d+) random faults met a working system", text).groups()
+        working, faults = re.search(
+            r"(\d+) of (\d+) random faults began while the system was working", text
+        ).groups()
         return int(working) / int(faults)
 
     assert share(KILLS) >= 0.5

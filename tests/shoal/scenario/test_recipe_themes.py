@@ -147,8 +147,8 @@ def test_a_search_that_passes_says_what_it_covered():
     assert result.passed
     text = "\n".join(search.summary_lines(str))
     assert "The longest partition lasted 2.0 s." in text
-    assert "went on without a member in 1 of 2 faults" in text  # `until` cuts the second one short
-    assert "Never drawn: one-way, kill," in text
+    assert "confirming writes during 1 of 2 faults" in text  # `until` cuts the second one short
+    assert "Fault kinds never injected: one-way, kill," in text
 
 
 def test_the_crash_points_of_runs_add_up():
@@ -207,7 +207,7 @@ def test_the_strict_disk_and_disk_errors_come_on_request(entry):
 @pytest.mark.parametrize(
     ("line", "reason"),
     [
-        ("chaos: [{containers: [n1], disk: strict}]", "draws no power failure"),
+        ("chaos: [{containers: [n1], disk: strict}]", "generates no power failure"),
         ("chaos: [{containers: [n1], with: [full-disk]}]", "containers that have `data`"),
         ("chaos: [{nodes: [node-1], do: [crash-point]}]", "only a container has crash points"),
         ("timeline: [{at: 0s, do: pause, container: 'busiest=n1,x', for: 1s}]", 'no container "x"'),

@@ -87,7 +87,7 @@ def test_commands_of_chaos_that_all_fail_are_no_pass():
 @pytest.mark.parametrize(
     ("step", "said"),
     [
-        ("do: kill, nodes: [node-1, node-9]", 'there is no node "node-9"'),
+        ("do: kill, nodes: [node-1, node-9]", 'there is no host "node-9"'),
         ("do: kill, nodes: all, container: c1", "either a node or a container"),
         ("do: start, nodes: majority", "would pick others"),
         ("do: kill, node: node-1, pick: all", "pick chooses from a list"),

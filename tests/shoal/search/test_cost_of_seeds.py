@@ -17,7 +17,7 @@ def test_server_that_stays_down_ends_the_seed_with_one_finding(tmp_path):
     lasted_s = re.search(r"^FAILED.* ([\d.]+) s\)", output, re.MULTILINE)[1]
     assert 30 < float(lasted_s) - float(failed_at) < 40
     assert "not decided" not in output
-    assert "With it came 1 unfinished check" in output
+    assert "The run also had 1 unfinished check" in output
     assert not re.search("[0-9a-f]{64}", output)
 
 

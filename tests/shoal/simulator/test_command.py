@@ -89,7 +89,7 @@ def test_facts_for_programs(here: Path) -> None:
     ("text", "reason"),
     [
         (None, "there is no such file"),
-        (GOOD.replace("node-2, network", "node-9, network"), 'line 6, column 11: there is no node "node-9"'),
+        (GOOD.replace("node-2, network", "node-9, network"), 'line 6, column 11: there is no host "node-9"'),
         (GOOD + "settings: {lease_s: '0'}\n", "lease_s: expected a number between 0.5 and 600 seconds"),
         (GOOD + "switches: [forgetful]\n", '"switches" means nothing here: write one of title, about'),
     ],
@@ -109,8 +109,8 @@ def test_files_are_checked(here: Path) -> None:
     assert check("good.yaml").return_value == 0
     result = check("good.yaml", "wrong.yaml")
     assert result.return_value == 2
-    assert "good.yaml: a short story (2 nodes, 2 steps)" in result.output
-    assert 'wrong.yaml, line 6, column 11: there is no node "node-9"' in result.output
+    assert "good.yaml: a short story (2 hosts, 2 steps)" in result.output
+    assert 'wrong.yaml, line 6, column 11: there is no host "node-9"' in result.output
 
 
 @pytest.mark.parametrize("prompt", ["--debug", "--stop-at=1s"])

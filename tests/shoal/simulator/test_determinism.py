@@ -63,7 +63,7 @@ def test_two_processes_tell_the_same_story(played: ResultWithEventLog) -> None:
         "node-1 node-3: probe -> answered",
         r"node-1 node-3: announce revision \d+ -> it knows revision \d+",
         "node-1 node-3: probe -> after 0.50 s nobody answered: node-3 cannot be reached: a fault cuts it off",
-        "node-[13] node-4: probe -> after 0.50 s nobody answered: no node answers at 10.99.0.5",
+        "node-[13] node-4: probe -> after 0.50 s nobody answered: no host answers at 10.99.0.5",
     ],
 )
 def test_a_trace_tells_what_nodes_asked_and_what_they_were_told(

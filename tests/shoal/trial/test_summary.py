@@ -45,7 +45,7 @@ def test_errors_lead_and_equal_warnings_share_an_entry():
     gaps = NotTested("mail", "they use TLS"), NotTested("bank", "they use TLS")
     assert list(try_report_lines(replace(FOUND, not_tested=gaps))) == [
         "ERROR    web repeats POST /charge.",
-        "  Experiment web -> pay: lose reply: fails meanwhile",
+        "  Experiment web -> pay: lose reply: fails during the fault",
         "  It arrived twice.",
         "  The tests printed:",
         "    charged twice",

@@ -25,7 +25,7 @@ REPLICAS_MAX = 5
 PAUSE_S = 0.3
 PORTS = range(20_000, 20_008)
 """Only a few, so that there are conflicts."""
-BUG = "a bug in the node"
+BUG = "a bug in the host"
 PREFIX = "net-"
 
 

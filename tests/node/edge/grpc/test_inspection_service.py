@@ -117,7 +117,7 @@ async def test_a_capture_speaks_up_also_when_nothing_moves(bench: Bench) -> None
 async def test_a_node_that_is_not_there_is_unreachable() -> None:
     address = some_address()
     async with NodeClient(f"{address}:{free_port(address, socket.SOCK_STREAM)}", timeout_s=0.5) as client:
-        with pytest.raises(NodeUnreachable, match=f"no node answers at {address}"):
+        with pytest.raises(NodeUnreachable, match=f"no host answers at {address}"):
             await client.fetch_status()
         with pytest.raises(NodeUnreachable):
             async with client.capture_packets(CaptureFilter()):

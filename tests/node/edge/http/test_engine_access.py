@@ -54,7 +54,7 @@ def test_without_certificates_only_simulated_programs_run(tmp_path: Path, docker
         done = docker("run", "--rm", "alpine", "echo", "hi")
         assert done.stdout == "hi\n"
         assert "runs a stub program" in done.stderr
-        assert "engine_address lets everybody who reaches it control this node" in done.stderr
+        assert "engine_address lets everybody who reaches it control this host" in done.stderr
         refused = docker("run", "--rm", "--runtime", "crun", "alpine", "id")
         assert "engine_address lets everybody" in refused.stderr
 

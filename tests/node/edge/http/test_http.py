@@ -40,7 +40,7 @@ async def test_a_left_over_socket_makes_room_and_goes_at_the_end(bench: Bench, t
 
 
 async def test_a_socket_that_answers_and_a_file_that_is_none_stay(bench: Bench, path: Path) -> None:
-    with pytest.raises(OSError, match="another node answers on this socket"):
+    with pytest.raises(OSError, match="another host answers on this socket"):
         await HttpServer(bench, path).start()
     plain = path.with_name("plain")
     plain.write_text("precious")
@@ -89,7 +89,7 @@ async def test_a_bug_is_an_answer_and_is_told(path: Path) -> None:
     head, body = await ask(path, "GET", "/bug")
     assert head.startswith(b"HTTP/1.1 500 ")
     assert b"Content-Type: application/json\r\n" in head
-    assert "a bug in the node" in json.loads(body)["message"]
+    assert "a bug in the host" in json.loads(body)["message"]
     assert isinstance(told[0]["exception"], ZeroDivisionError)
 
 

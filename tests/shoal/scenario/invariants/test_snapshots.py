@@ -88,7 +88,7 @@ SICK: dict[str, tuple[str, Make, str]] = {
     "a row of the dead": (
         "tables",
         lambda at: moment(at, members=("node-1",)),
-        "frames for 02:42:0a:00:01:03 go to 10.99.0.3, but no living node has an endpoint with this address",
+        "frames for 02:42:0a:00:01:03 go to 10.99.0.3, but no living host has an endpoint with this address",
     ),
     "an ARP answer too few": (
         "tables",
