@@ -57,7 +57,10 @@ def demo(home: Path, *hidden: str) -> str:
 
 @pytest.mark.long
 def test_the_demo_sends_nothing(tmp_path_factory: pytest.TempPathFactory, namespaces: None) -> None:
-    assert "it is the Python that runs this tour" in demo(tmp_path_factory.mktemp("h"))
+    said = demo(tmp_path_factory.mktemp("h"))
+    assert "it is the Python that runs this tour" in said
+    assert "3 packets received" in said
+    assert [detail for detail in ("ping statistics", "valid_lft", "ARP who has") if detail in said] == []
 
 
 @pytest.mark.long

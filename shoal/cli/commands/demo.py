@@ -34,7 +34,9 @@ OFFLINE = {"internet": "false", "registry_mirror": ""}
 
 @click.command()
 @click.option(
-    "--step", is_flag=True, help="Wait for a key press before each part, and when the screen is full."
+    "--step",
+    is_flag=True,
+    help="Show the whole output, and wait for a key before each part and after each screen.",
 )
 @click.option("--keep", is_flag=True, help="Leave the cluster running after the tour.")
 def command(step: bool, keep: bool) -> None:
@@ -53,6 +55,8 @@ def command(step: bool, keep: bool) -> None:
         f"The tour has {len(SCENES)} parts and takes about {LASTS_S} seconds. Each part shows commands that "
         'you can type, and checks the results. "node-1 $" means: docker commands go to the host node-1.'
     )
+    if not step:
+        tour.print_message("You see the key lines of each output. With --step, you see all, at your pace.")
     try:
         _play_tour(tour)
     except TourEnded:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import textwrap
 import time
@@ -22,6 +23,8 @@ POLL_S = 0.05
 INDENT = 4
 """The indentation of command output and of continuation lines, in columns."""
 QUESTION = "-- press any key to continue, q to quit --"
+PING_SUMMARY = "packet loss"
+"""Matches the line of ping's output that says whether there was an answer."""
 
 
 class TourEnded(Exception):
@@ -32,6 +35,7 @@ class Tour:
     """Presents the guided tour of `shoal demo`: prints its text, and records which of its checks passed.
 
     With ``step``, it waits for a key press before each part of the tour, and whenever the screen is full.
+    Without it, only the key lines of each output are shown, unless a check fails.
     """
 
     def __init__(self, parts: int = 0, *, step: bool = False) -> None:
@@ -44,6 +48,9 @@ class Tour:
         self._heading = ""
         self._printed = 0
         """Lines printed since the last key press."""
+        self._outputs: list[str] = []
+        """All lines of output since the last heading."""
+        self._has_hidden_lines = False
 
     # -- output -----------------------------------------------------------------------------------
 
@@ -53,6 +60,7 @@ class Tour:
 
     def print_title(self, title: str, *commands: str) -> None:
         """Print a heading of the tour, and the commands being demonstrated, such as "$ shoal drops"."""
+        self._outputs, self._has_hidden_lines = [], False
         self._print_paged([""])
         self._print_paged(self._wrap_text(self._heading + title, len(self._heading)), bold=True)
         self._heading = ""
@@ -69,9 +77,32 @@ class Tour:
         assert self.cluster is not None, "the cluster is up during the tour"
         return f"$ {suggested_command(words, self.cluster.name)}"
 
-    def print_output(self, text: str) -> None:
-        """Print output of a command, indented."""
-        for whole in text.rstrip().splitlines():
+    def print_output(self, text: str, key_lines: str = "") -> None:
+        """Print output of a command, indented.
+
+        Without ``step``, print only the lines that match the pattern ``key_lines``, or all if none does.
+        """
+        lines = text.rstrip().splitlines()
+        self._outputs += lines
+        if (
+            key_lines
+            and not self._step
+            and (chosen := [line for line in lines if re.search(key_lines, line)])
+        ):
+            self._has_hidden_lines |= chosen != lines
+            lines = [line.strip() for line in chosen]
+        self._print_indented(lines)
+
+    def print_detail(self, text: str) -> None:
+        """Print output that has no key lines: only with ``step``, or later if a check fails."""
+        if self._step:
+            self.print_output(text)
+        else:
+            self._outputs += text.rstrip().splitlines()
+            self._has_hidden_lines = True
+
+    def _print_indented(self, lines: list[str]) -> None:
+        for whole in lines:
             self._print_paged([" " * INDENT + line for line in wrap_to_width(whole, self._columns - INDENT)])
 
     def report_check_result(self, text: str, held: bool, note: str = "") -> bool:
@@ -80,6 +111,10 @@ class Tour:
         first, *more = self._wrap_text(f"  [ok] {text}" + (f" ({note})" if note else ""), len("  [ok] "))
         mark = styled("ok", fg="green") if held else styled("NO", fg="red", bold=True)
         self._print_paged([first.replace("ok", mark, 1), *more])
+        if not held and self._has_hidden_lines:
+            self.print_message("  The whole output of these commands:")
+            self._print_indented(self._outputs)
+            self._outputs, self._has_hidden_lines = [], False
         return held
 
     def _wrap_text(self, text: str, indent: int, spare: int = 0) -> list[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from shoal.cli.node_calls import call_node
-from shoal.cli.tour.guide import Tour
+from shoal.cli.tour.guide import PING_SUMMARY, Tour
 
 VLAN = 10
 PLACES = (("node-1", "192.168.80.64"), ("node-2", "192.168.80.96"))
@@ -40,11 +40,11 @@ def show_macvlan(tour: Tour) -> None:
             "floor"
         ]
         macs.append(shown["MacAddress"])
-        tour.print_output(f"{node}: shelf-{number} has {shown['IPAddress']} and {shown['MacAddress']}")
+        tour.print_detail(f"{node}: shelf-{number} has {shown['IPAddress']} and {shown['MacAddress']}")
     code, text = tour.retry_until_success(
         lambda: tour.engine_client("node-1").exec_in_container("shelf-1", ["ping", "-c", "1", PLACES[1][1]])
     )
-    tour.print_output(text)
+    tour.print_output(text, PING_SUMMARY)
     tour.report_check_result("containers on two hosts reach each other in VLAN 10", code == 0)
     (segment,) = call_node(
         tour.cluster.node_by_name("node-2"), lambda client: client.forwarding_tables(f"lan.{VLAN}")
@@ -82,6 +82,6 @@ def _show_isolation_from_host(tour: Tour) -> None:
         )
         code, text = ping() if node == "node-1" else tour.retry_until_success(ping)
         codes.append(code)
-        tour.print_output(text)
+        tour.print_output(text, f"^PING|{PING_SUMMARY}")
     tour.report_check_result("its own host does not answer, as expected", codes[0] != 0)
     tour.report_check_result("another host answers", codes[1] == 0)

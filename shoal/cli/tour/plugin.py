@@ -43,17 +43,17 @@ def show_network_plugin(tour: Tour) -> None:
         _, page = tour.retry_until_success(
             lambda: other.exec_in_container(visitor, fetch)
         )  # the server has just started
-        tour.print_output(page.partition("\n\n")[0])
+        tour.print_output(page.partition("\n\n")[0], "^Server address")
         tour.report_check_result(
             "a container on another host reads a page over this network", "10.200." in page
         )
         _, shown = engine.exec_in_container(server, ["ip", "addr", "show", "ex0"])
-        tour.print_output(shown)
+        tour.print_output(shown, "link/ether|inet ")
         tour.report_check_result(
             "its interface has the name and MAC address that the plugin chose", "02:70:" in shown
         )
         calls = [line.split()[0].partition(".")[2] for line in log.read_text().splitlines() if "->" in line]
-        tour.print_output("The plugin got these calls: " + ", ".join(dict.fromkeys(calls)))
+        tour.print_detail("The plugin got these calls: " + ", ".join(dict.fromkeys(calls)))
     tour.print_title("The plugin stops, but its network keeps working", "$ kill %1")
     code, _ = tour.retry_until_success(lambda: other.exec_in_container(visitor, fetch))
     tour.report_check_result("the containers still reach each other", code == 0)

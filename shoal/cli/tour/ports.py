@@ -31,18 +31,18 @@ def show_published_port(tour: Tour) -> None:
     _, page = tour.retry_until_success(
         lambda: (0, fetch_body_or_error_text(url)), "Server name"
     )  # the server has just started
-    tour.print_output(page)
+    tour.print_output(page, "^Server address")
     tour.report_check_result("your machine reads a page from a container", "Server name" in page)
     shown = engine.request_json("GET", f"/containers/{identity}/json")["NetworkSettings"]["Ports"]["80/tcp"]
     tour.report_check_result("docker inspect shows the port", shown[0]["HostPort"] == str(PORT))
     _, text = tour.retry_until_success(
         lambda: tour.engine_client("node-2").run_container("alpine", ["ping", "-c", "1", lan])
     )
-    tour.print_output(text)
+    tour.print_output(text, "ttl=")
     _, seen = tour.retry_until_success(
         lambda: tour.engine_client("node-2").run_container("alpine", ["wget", "-qO-", f"http://{lan}:{PORT}"])
     )
-    tour.print_output(seen.partition("\n\n")[0])
+    tour.print_output(seen.partition("\n\n")[0], "^Client address")
     other = tour.cluster.node_by_name("node-2").config.lan_address.partition("/")[0]
     tour.report_check_result(
         "the server sees the address of the other host, not of its container",

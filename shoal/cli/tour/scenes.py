@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from shoal.cli.node_calls import call_node, call_nodes
 from shoal.cli.packet_trace import trace
-from shoal.cli.tour.guide import Tour
+from shoal.cli.tour.guide import PING_SUMMARY, Tour
 from shoal.cli.tour.lan import show_macvlan
 from shoal.cli.tour.plugin import show_network_plugin
 from shoal.cli.tour.ports import show_published_port
@@ -40,7 +40,7 @@ def show_host_info(tour: Tour) -> None:
     tour.print_title("What a host offers", "node-1 $ docker info", "node-1 $ docker network ls")
     info = tour.engine_client("node-1").request_json("GET", "/info")
     drivers = info["Plugins"]["Network"]
-    tour.print_output(f"{info['Name']}: engine {info['ServerVersion']}, network drivers {', '.join(drivers)}")
+    tour.print_detail(f"{info['Name']}: engine {info['ServerVersion']}, network drivers {', '.join(drivers)}")
     swarm = info["Swarm"]
     tour.print_output(
         f"swarm {swarm['LocalNodeState']}, {swarm['Nodes']} hosts, {swarm['Managers']} managers"
@@ -48,7 +48,7 @@ def show_host_info(tour: Tour) -> None:
     for network in sorted(
         tour.engine_client("node-1").request_json("GET", "/networks"), key=lambda network: network["Name"]
     ):
-        tour.print_output(
+        tour.print_detail(
             f"{network['Id'][:12]}   {network['Name']:<16} {network['Driver']:<8} {network['Scope']}"
         )
     tour.report_check_result(
@@ -113,12 +113,12 @@ def show_overlay(tour: Tour) -> None:
         settings = engine.request_json("GET", f"/containers/{identity}/json")["NetworkSettings"]["Networks"][
             "app"
         ]
-        tour.print_output(f"{node}: web-{number} has {settings['IPAddress']} and {settings['MacAddress']}")
+        tour.print_detail(f"{node}: web-{number} has {settings['IPAddress']} and {settings['MacAddress']}")
     ping = ["ping", "-c", "3", "-i", "0.2", "web-1"]
     code, text = tour.retry_until_success(
         lambda: tour.engine_client("node-3").exec_in_container("web-3", ping), " 0% packet loss"
     )
-    tour.print_output(text)
+    tour.print_output(text, f"^PING|{PING_SUMMARY}")
     tour.report_check_result("node-3 reaches node-1 by name", code == 0 and " 0% packet loss" in text)
 
 
@@ -135,7 +135,7 @@ def show_overlay_isolation(tour: Tour) -> None:
     code, text = tour.engine_client("node-2").run_container(
         "alpine", ["ping", "-c", "1", "-W", "1", "10.0.1.2"], network="other"
     )
-    tour.print_output(text)
+    tour.print_output(text, PING_SUMMARY)
     tour.report_check_result("the network app is unreachable from the network other, as expected", code != 0)
     code, _ = tour.engine_client("node-2").run_container("alpine", ["nslookup", "web-1"], network="other")
     tour.report_check_result("its name does not resolve there, as expected", code != 0)
@@ -159,7 +159,7 @@ def show_bridges(tour: Tour) -> None:
     code, text = tour.retry_until_success(
         lambda: engine.run_container("alpine", ["ping", "-c", "1", "one"], network="mine")
     )
-    tour.print_output(text)
+    tour.print_output(text, "^PING")
     tour.report_check_result("the name resolves on your own bridge", code == 0)
     code, text = engine.run_container("alpine", ["ping", "-c", "1", "plain"])
     tour.print_output(text)
@@ -178,13 +178,13 @@ def show_host_and_none_networks(tour: Tour) -> None:
     )
     engine = tour.engine_client("node-1")
     _, of_host = engine.run_container("alpine", ["ip", "addr"], network="host")
-    tour.print_output(of_host)
+    tour.print_output(of_host, "inet .* (eth0|docker0)")
     _, of_none = engine.run_container("alpine", ["ip", "addr"], network="none")
-    tour.print_output(of_none)
     tour.report_check_result(
         "a container on the host network has the addresses of the host",
         "192.168.65." in of_host and "172.17.0.1" in of_host,
     )
+    tour.print_output(of_none, "inet ")
     tour.report_check_result(
         "a container on the none network has only a loopback interface",
         "127.0.0.1" in of_none and "eth0" not in of_none,
@@ -196,7 +196,9 @@ def show_packet_path(tour: Tour) -> None:
     tour.print_title("The path of one ping", tour.format_shoal_command("trace node-1/web-1 web-2"))
     cluster = _reload_cluster(tour)
     walk = trace(cluster, cluster.node_by_name("node-1"), "web-1", "web-2")
-    tour.print_output("\n".join(format_path(walk)))
+    tour.print_output(
+        "\n".join(format_path(walk)), "^web-1 >|node-1 .*into the tunnel|node-2 .*out of the tunnel"
+    )
     stages = [step.point.stage for step in walk.steps]
     tour.report_check_result("the ping was answered", walk.answered)
     tour.report_check_result(
@@ -216,7 +218,7 @@ def show_etcd_keys(tour: Tour) -> None:
         [binary, "--command-timeout=1h", *question], timeouts.Deadline(what="etcdctl"), env=environment
     )
     found = [line for line in done.stdout.splitlines() if line]
-    tour.print_output("\n".join(found))
+    tour.print_output("\n".join(found), r"/10\.0\.1\.[2-4]$")
     tour.report_check_result(
         "the addresses of the three containers are there", sum("/10.0.1." in key for key in found) >= 3
     )
@@ -247,7 +249,7 @@ def show_partition(tour: Tour) -> None:
         tour.print_message(
             f"This machine is slow, and the partition has ended before the pings. Again, for {lasts_s} s."
         )
-    tour.print_output(text)
+    tour.print_output(text, PING_SUMMARY)
     tour.report_check_result("node-1 is unreachable from node-3, as expected", code != 0)
     tour.report_check_result("node-2 is still reachable", other == 0)
     counted = call_node(cluster.node_by_name("node-3"), lambda client: client.fetch_drop_counts())
@@ -284,7 +286,7 @@ def show_host_crash(tour: Tour) -> None:
 
     took = tour.wait_until(is_removed_from_tables)
     tour.report_check_result(
-        "the other hosts have removed its containers from their tables",
+        "its containers are gone from the other hosts' tables",
         took is not None,
         f"after {took or 0:.1f} s",
     )
@@ -324,14 +326,15 @@ def show_drops(tour: Tour) -> None:
     cluster = _reload_cluster(tour)
     answers = call_nodes(cluster.nodes, lambda client: client.fetch_drop_counts())
     meanings = {drop.value: text for drop, text in EXPLANATIONS.items()}
-    names = set()
+    names, rows = set(), []
     for entry, counted in zip(cluster.nodes, answers, strict=True):
         for drop in counted:
             names.add(drop.name)
-            tour.print_output(
+            rows.append(
                 f"{entry.config.name}  {drop.segment or '-':<8} {drop.name:<22} {drop.count:>3}  "
                 f"{meanings.get(drop.name, '')}"
             )
+    tour.print_output("\n".join(rows), " lan +macvlan_parent")
     tour.report_check_result(
         "each reason has an explanation", bool(names) and names <= meanings.keys() | {"underlay_overrun"}
     )

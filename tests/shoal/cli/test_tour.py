@@ -52,3 +52,38 @@ def test_a_long_command_can_still_be_pasted(tour: Tour, capsys: pytest.CaptureFi
     assert len(shown.splitlines()) == 2
     assert all(len(line) <= COLUMNS for line in shown.splitlines())
     assert shlex.split(shown.replace("\\\n", ""))[2:] == shlex.split(COMMAND)
+
+
+@pytest.mark.parametrize(
+    ("step", "key_lines", "shown"),
+    [(False, "loss", "0% loss"), (False, "absent", "PING 0% loss"), (True, "loss", "detail PING 0% loss")],
+)
+def test_only_key_lines_are_shown_without_step(
+    step: bool, key_lines: str, shown: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    tour = Tour(step=step)
+    tour.print_detail("detail")
+    tour.print_output("PING\n0% loss\n", key_lines)
+    tour.report_check_result("works", True)
+    assert capsys.readouterr().out.split() == [*shown.split(), "[ok]", "works"]
+
+
+def test_a_failed_check_shows_the_whole_output_of_its_part_once(
+    tour: Tour, capsys: pytest.CaptureFixture[str]
+) -> None:
+    tour.print_detail("of an earlier part")
+    tour.print_title("Ping")
+    tour.print_detail("detail")
+    tour.print_output("PING\n100% loss\n", "loss")
+    for name, held in (("first", True), ("second", False), ("third", False)):
+        tour.report_check_result(name, held)
+    assert capsys.readouterr().out.splitlines()[2:] == [
+        "    100% loss",
+        "  [ok] first",
+        "  [NO] second",
+        "  The whole output of these commands:",
+        "    detail",
+        "    PING",
+        "    100% loss",
+        "  [NO] third",
+    ]
