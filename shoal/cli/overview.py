@@ -2,75 +2,78 @@
 
 from __future__ import annotations
 
-SUMMARY = "Run a swarm of emulated Docker hosts, joined by a real overlay network."
+SUMMARY = "Run emulated Docker hosts, and find out which faults break a system."
 EXAMPLES = (
+    "shoal demo                       take the guided tour",
     "shoal up -d                      run a cluster of three hosts",
     'eval "$(shoal env node-1)"       send docker commands to node-1',
     "shoal stop                       stop the cluster, and keep it",
     "shoal try -- pytest tests/       find out what breaks ./compose.yaml",
-    "shoal lab list                   take or teach a course",
+    "shoal lab list                   show the labs of the course",
 )
 SECTIONS = {
-    "Get started": {
-        "demo": "Take the guided tour.",
-        "try": "Find out which faults break a Compose project.",
+    "Run a cluster": {
+        "doctor": "Check what works on this machine, and what is missing.",
         "up": "Start or resume a cluster of emulated Docker hosts.",
         "env": "Print the variables that point the docker command at a host.",
-        "status": "Show the hosts of a cluster.",
-        "stop": "Stop a cluster and keep its data.",
-        "down": "Stop a cluster and delete it, with its volumes.",
-    },
-    "Test with scenarios and workloads": {
-        "sim": "Play a scenario on virtual time.",
-        "play": "Play a scenario on a live cluster.",
-        "judge": "Check a saved run or a Jepsen history.",
-        "scenario": "Validate scenario files, and list their steps and invariants.",
-        "maelstrom": "Test programs that speak Maelstrom's protocol.",
-    },
-    "See what happens": {
         "ps": "Show the containers of all hosts.",
-        "web": "Show a cluster or a simulated run in the browser.",
-        "trace": "Follow a ping or a connection, hop by hop.",
-        "capture": "Capture the packets of all hosts for Wireshark.",
-    },
-    "Break things": {
         "chaos": "Inject faults, such as partitions and packet loss.",
         "kill": "Kill a host, as a power failure does.",
+        "down": "Stop a cluster and delete it, with its volumes.",
+    },
+    "Find out what breaks a system": {
+        "try": "Find out which faults break a Compose project.",
+        "play": "Play a scenario of faults on a live cluster.",
+        "sim": "Play a scenario on virtual time, or search many seeds for failures.",
+    },
+    "Take or teach a course": {
+        "lab": "Start, check or write the labs of a course, from bridges to Raft.",
+        "grade": "Grade the submissions of a class.",
+    },
+    "Get to know Shoal": {
+        "demo": "Take the guided tour.",
+        "incident": "Play failures that real Docker swarms had.",
+        "completion": "Print a script for tab completion in your shell.",
+    },
+    "Manage hosts": {
+        "status": "Show the hosts of a cluster.",
+        "stop": "Stop a cluster and keep its data.",
         "pause": "Freeze a host.",
         "resume": "Resume a frozen host.",
         "restart": "Restart a host.",
     },
-    "Look inside the hosts": {
+    "Watch the network": {
+        "web": "Show a cluster or a simulated run in the browser.",
+        "trace": "Follow a ping or a connection, hop by hop.",
+        "capture": "Capture the packets of all hosts for Wireshark.",
         "tables": "Show the forwarding tables of a host.",
         "drops": "Show which packets were dropped, and why.",
+    },
+    "Look inside the hosts": {
         "logs": "Show the logs of the hosts.",
         "events": "Show the latest events of the hosts.",
         "mqtt": "Subscribe to the telemetry of the hosts over MQTT.",
         "metrics": "Show the metrics of a host, or set up Prometheus.",
         "etcdctl": "Run etcdctl against the cluster's etcd.",
     },
+    "Check files and programs": {
+        "scenario": "Validate scenario files, and list their steps and invariants.",
+        "judge": "Check a saved run or a Jepsen history.",
+        "maelstrom": "Test programs that speak Maelstrom's protocol.",
+    },
     "Control simulated time": {
         "wait": "Advance virtual time.",
         "save": "Save the current state under a name.",
         "rewind": "Go back to a saved state.",
     },
-    "Learn and teach": {
-        "incident": "Play failures that real Docker swarms had.",
-        "lab": "Do the labs of a course, from bridges to Raft.",
-        "grade": "Grade the submissions of a class.",
-    },
     "Use several machines": {
         "certs": "Create TLS certificates for a swarm on several machines.",
         "connect": "Connect to a swarm on other machines.",
     },
-    "Set up this machine": {
-        "doctor": "Check what works on this machine, and what is missing.",
-        "completion": "Print a script for tab completion in your shell.",
-    },
 }
 """All subcommands with their summaries, under the headings of `shoal --help`."""
 COMMANDS = {name: summary for commands in SECTIONS.values() for name, summary in commands.items()}
-DESCRIBED_SECTIONS = 4
+DESCRIBED_SECTIONS = 3
 """The help describes the commands of the first sections, and only names the others."""
 COLUMNS = 80
 """click lays the help out alike for all terminals of at least this width."""

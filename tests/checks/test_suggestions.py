@@ -24,7 +24,8 @@ ALLOWED = {
     ("shoal/scenario/schema/fault_steps.py", "shoal chaos"): "the examples in help texts",
     ("shoal/scenario/schema/call_fault_steps.py", "shoal chaos"): "the same",
     **{
-        ("shoal/cli/overview.py", f"shoal {word}"): "the same" for word in ("up", "env", "stop", "try", "lab")
+        ("shoal/cli/overview.py", f"shoal {word}"): "the same"
+        for word in ("demo", "up", "env", "stop", "try", "lab")
     },
     ("shoal/course/certain_failures.py", "shoal env"): "a line of a script that is parsed",
     ("shoal/trial/report/formats.py", "shoal try"): "the name of a test suite",

@@ -46,10 +46,11 @@ def test_every_command_stands_under_one_heading() -> None:
         heading: re.findall(r"^  (\w+)  ", rows, re.M)
         for heading, rows in re.findall(r"^(\S.*):\n((?:  .*\n)+)", text, re.M)
     }
-    assert next(iter(sections.items())) == (
-        "Get started",
-        ["demo", "try", "up", "env", "status", "stop", "down"],
-    )
+    assert [*sections.items()][:3] == [
+        ("Run a cluster", ["doctor", "up", "env", "ps", "chaos", "kill", "down"]),
+        ("Find out what breaks a system", ["try", "play", "sim"]),
+        ("Take or teach a course", ["lab", "grade"]),
+    ]
     assert "Commands" not in sections
     listed = [name for names in sections.values() for name in names]
     for row in text.partition("More commands")[2].splitlines()[1:]:
@@ -74,7 +75,7 @@ def test_the_help_imports_no_command() -> None:
         "import sys, shoal.cli.main as m; m.shoal(['--help'], standalone_mode=False); print(*sys.modules)"
     )
     output = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout
-    assert "Get started:" in output
+    assert "Run a cluster:" in output
     assert "shoal.cli.commands" not in output
 
 
