@@ -131,7 +131,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     authority: Annotated[Path | None, MachineEffect.WRITES_FILES] = None
     """The directory with the CA's ca.pem and ca-key.pem, on a manager that lets new hosts join."""
     join: Annotated[str, MachineEffect.OPENS_ACCESS] = ""
-    """address:port (join_port) of a manager, from which the host gets its certificate, role and store once."""
+    """address:port (join_port) of a manager, which gives the host its certificate, role and store once."""
     join_token: str = ""
     """The token that `docker swarm join-token` shows on the manager."""
     broker: Annotated[str, MachineEffect.OPENS_ACCESS] = ""

@@ -19,5 +19,5 @@ _LABEL = re.compile(rf'(?:^|(?<=: ))(?:{"|".join(DISPLAYED)})(?=$|[:"])')
 
 
 def for_display(text: str) -> str:
-    """Replace the released labels in a text of Shoal's own, such as "db: lose host: fails meanwhile"."""
+    """Replace the released labels in a text of Shoal's own, such as "db: lose host"."""
     return _LABEL.sub(lambda label: DISPLAYED[label[0]], text)

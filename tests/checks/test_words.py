@@ -27,6 +27,11 @@ RELEASED = re.compile(
     re.IGNORECASE,
 )
 """Names in the released interface or in stored data. They stay, or have an alias."""
+RETIRED = re.compile(
+    r"(?<![`\"])((fails|hangs) meanwhile|away while callers start|restart while nobody calls)"
+    r"|Never drawn|Drawn, but|drew no fault|went on without a member|With it came|id may come twice"
+)
+"""Phrases that newcomers did not understand. Some are values in JSON, which may stand in quotes."""
 
 
 def texts():
@@ -50,6 +55,12 @@ def test_no_paraphrase_stands_for_a_term():
         for number, line in enumerate(text.splitlines(), 1)
         for advice in paraphrases(line)
     ]
+    assert found == []
+
+
+def test_no_retired_phrase_is_used():
+    labs = [(path, path.read_text()) for path in ROOT.glob("labs/*/*") if path.suffix in (".md", ".yaml")]
+    found = [f"{path}: {phrase[0]}" for path, text in (*texts(), *labs) for phrase in RETIRED.finditer(text)]
     assert found == []
 
 

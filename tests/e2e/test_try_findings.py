@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from shoal.trial.labels import for_display
+
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("crun")]
 
 ORDERS = Path(__file__).parent / "orders"
@@ -60,5 +62,5 @@ def test_a_saved_finding_fails_only_with_its_mistake(tmp_path, kind, experiment,
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     printed = done.stdout + done.stderr
     assert done.returncode == {"passed": 0, "failed": 1, "undecided": 3}[verdict], printed
-    assert f"{experiment}: " in printed
+    assert f"{for_display(experiment)}: " in printed
     assert verdict == "failed" or "error: " not in printed

@@ -1,7 +1,7 @@
 """Checks that no frame crosses from one network to another.
 
 The invariant remembers the node and network segment on which each frame was sent. The frame may be delivered
-only there or, once it is encapsulated in VXLAN, on the same segment of any node.
+only there or, once it is encapsulated in VXLAN, on the same segment of any host.
 """
 
 from __future__ import annotations
@@ -114,7 +114,7 @@ class NetworkIsolationInvariant(Invariant):
         places = self._origins_of_frame(hop.frame)
         self._unchecked += self._has_forgotten and not places
         if places and (node, hop.segment_name) not in places and (ANYWHERE, hop.segment_name) not in places:
-            sent = ", ".join(f"{segment} on {where or 'any node'}" for where, segment in places)
+            sent = ", ".join(f"{segment} on {where or 'any host'}" for where, segment in places)
             return "other segment", (
                 f"a frame sent in {sent} was delivered "
                 f"to {hop.bridge_port_name} in {hop.segment_name} on {node}"

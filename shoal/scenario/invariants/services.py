@@ -75,7 +75,7 @@ def _replica_problems(snapshot: SwarmSnapshot) -> Mapping[ProblemKey, str]:
             living.setdefault(task.service, []).append(task)
             if not task.permitted:
                 problems[ProblemKey("node", f"{task.service} {task.slot}")] = (
-                    f"a task of {task.service_name}.{task.slot} is on {task.node or 'a removed node'}, "
+                    f"a task of {task.service_name}.{task.slot} is on {task.node or 'a removed host'}, "
                     "which may not run it"
                 )
     for service in snapshot.services:

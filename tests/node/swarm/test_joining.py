@@ -58,10 +58,10 @@ def test_nobody_takes_the_place_of_another() -> None:
         await world.running_agent("node-1").swarm.ensure_join_tokens(AUTHORITY)
         await settle(world)
         good = token(world, "worker")
-        with pytest.raises(Conflict, match="the swarm has a host host-2 already"):
+        with pytest.raises(Conflict, match="the swarm has a host node-2 already"):
             admit(world, good, "node-2")
         taken = world.running_agent("node-2").config.underlay_address
-        with pytest.raises(Conflict, match="is the address of host host-2"):
+        with pytest.raises(Conflict, match="is the address of host node-2"):
             admit(world, good, address=taken)
         for name in ("", "a b", "*.example"):
             with pytest.raises(InvalidParameter, match="cannot name a host"):

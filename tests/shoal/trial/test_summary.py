@@ -165,3 +165,17 @@ def test_the_page_joins_equal_warnings_and_marks_each_service():
         ("--accept web --accept pay", ""),
     ]
     assert [mark["service"] for mark in tried["marks"]] == ["web", "web", "pay"]
+
+
+def test_people_read_plain_labels_and_programs_get_the_released_ones():
+    row = replace(ROW, caller="", fault="away while callers start", is_bad=True, output="mine: lose host")
+    gap = NotTested('the recovery from "db: lose host"', "of a lock")
+    result = TryCommandResult(title="shop", rows=(row,), not_tested=(gap,), left_out=("db: drop everything",))
+    text = "\n".join(try_report_lines(result))
+    assert "pay: down when its clients start: fails during the fault" in text
+    assert '"db: power failure of its host"' in text
+    assert "left out: db: drop all packets" in text
+    assert "mine: lose host" in text
+    (stored,) = as_json(result)["rows"]
+    assert (stored["fault"], stored["effect"]) == ("away while callers start", "fails meanwhile")
+    assert 'name="pay: away while callers start"' in as_junit(result)
