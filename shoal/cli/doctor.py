@@ -274,7 +274,7 @@ def _check_guest_kernel() -> DoctorCheckResult:
     except Unavailable as error:
         return DoctorCheckResult("warning", f"real programs cannot run on virtual time: {error}")
     return DoctorCheckResult(
-        "ok", "it is built when real programs first need it, in 15 to 25 CPU minutes on a slow machine"
+        "ok", "it is built when real programs first need it, in 15 to 20 CPU minutes on a slow machine"
     )
 
 

@@ -177,7 +177,7 @@ def test_the_swarm_takes_an_unplugged_host_for_down(shoal: Shoal, cluster: Clust
 
 def test_a_partition_is_of_hosts_or_of_containers(shoal: Shoal, pair: object) -> None:
     done = shoal("partition", "node-1", "node-2", "--container", "chaos-c1")
-    assert (done.returncode, "groups of nodes, or of containers" in done.stderr) == (1, True)
+    assert (done.returncode, "groups of hosts, or of containers" in done.stderr) == (1, True)
 
 
 def test_mistakes_are_sentences_and_leave_nothing(shoal: Shoal) -> None:
@@ -191,11 +191,11 @@ def test_mistakes_are_sentences_and_leave_nothing(shoal: Shoal) -> None:
         (("delay", "5ms", "--for", "2h"), 1, "at most 3600 seconds"),
         (("delay", "5ms", "--on", "node-9"), 1, 'has no host "node-9": it has node-1, node-2, node-3'),
         (("partition", "node-1", "node-1"), 1, "host node-1 is in more than one group"),
-        (("partition", "node-1,node-2,node-3"), 1, "there is no other node: name a second group"),
+        (("partition", "node-1,node-2,node-3"), 1, "there is no other host: name a second group"),
         (("partition", "node-1", "node-2", "--unplug"), 1, "--unplug is for one group of hosts"),
         (("loss", "1%", "--network", "nosuch"), 1, "network nosuch not found"),
         (("loss", "1%", "--network", "bridge"), 1, "cannot identify its packets: add --plane containers"),
-        (("partition", "node-1", "node-2", "--plane", "names"), 1, "goes to no other node"),
+        (("partition", "node-1", "node-2", "--plane", "names"), 1, "goes to no other host"),
         (("skew", "--on", "node-1"), 1, "say what is wrong with the clock"),
         (("names", "--refuse", "--loss", "1%"), 1, "use only one of --refuse, --delay and --loss"),
         (("partition",), 1, "say what is cut off: hosts, as in node-1, or --container"),

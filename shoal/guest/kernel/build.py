@@ -99,7 +99,7 @@ def find_or_build_kernel(
             raise Unavailable(f"building the guest kernel needs {FREE_BYTES / 1e9} GB in {CACHE}: free some")
         progress.log(
             f"Real programs run on virtual time in a guest kernel. Shoal builds it now, from {source}.\n"
-            "That happens once, needs no root, and takes 15 to 25 CPU minutes on a slow machine.\n"
+            "That happens once, needs no root, and takes 15 to 20 CPU minutes on a slow machine.\n"
             f"The kernel is kept in {CACHE}."
         )
         (work := folder / "work").mkdir()

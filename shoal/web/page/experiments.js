@@ -93,7 +93,7 @@ function graphOf({ graph, rows, marks }) {
 function tableOf(rows) {
   const cells = (row, number) => {
     const open = () => (document.getElementById(`row-${number}`).open = true);
-    return [targetOf(row), row.fault, html`<span class="effect ${lookOf(row)}">${SIGNS[lookOf(row)]} ${row.effect}${remarksOf(row)}</span>`,
+    return [targetOf(row), row.fault, html`<span class="effect ${lookOf(row)}">${SIGNS[lookOf(row)]} ${row.effect_text}${remarksOf(row)}</span>`,
       { null: "–", 0: "at once" }[row.recovered_s] ?? `${row.recovered_s.toFixed(1)} s`,
       hasEvidence(row) ? html`<a href="#row-${number}" @click=${open}>${row.failed_tests[0] ?? "details"}</a>${row.failed_tests.length > 1 ? ` and ${row.failed_tests.length - 1} more` : ""}` : ""];
   };
@@ -103,7 +103,7 @@ function tableOf(rows) {
 
 function evidenceOf(page, row, number) {
   if (!hasEvidence(row)) return nothing;
-  return html`<details class="evidence" id="row-${number}" ?open=${row.is_bad && !row.findings.length}><summary class=${lookOf(row)}>${nameOf(row)}: ${row.effect}</summary>
+  return html`<details class="evidence" id="row-${number}" ?open=${row.is_bad && !row.findings.length}><summary class=${lookOf(row)}>${nameOf(row)}: ${row.effect_text}</summary>
     ${row.reasons.map((reason) => html`<p>${prose(reason)}</p>`)}
     ${Object.entries(row.exits).map(([container, error]) => html`<p>${container} exited: ${error}</p>`)}
     ${row.silent_callers.map((caller) => html`<p>The tests pass, but ${caller} has not called ${row.service} again since the fault.</p>`)}

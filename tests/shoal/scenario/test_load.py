@@ -212,7 +212,7 @@ def test_every_step_and_its_keys_are_listed() -> None:
     shown = CliRunner().invoke(list_steps, env={"COLUMNS": "200"}).stdout
     assert re.search(r"^loss +rate \[burst\] +Drops a fraction", shown, re.MULTILINE), shown
     assert re.search(
-        r"^pause +for \[node\] \[container\] \[nodes\] \[containers\] \[pick\] \[optional\] +A node or a",
+        r"^pause +for \[node\] \[container\] \[nodes\] \[containers\] \[pick\] \[optional\] +A host or a",
         shown,
         re.MULTILINE,
     ), shown
