@@ -45,9 +45,12 @@ def finding() -> None:
     with opened(Path("try.html").resolve().as_uri()) as page:
         page.set_viewport_size({"width": REPORT_WIDTH, "height": 3000})
         shown = page.locator("details.evidence").filter(has_text="when the reply is lost").first
-        box, calls = shown.bounding_box(), shown.locator(".compared").bounding_box()
-        box["height"] = calls["y"] + calls["height"] - box["y"]
-        page.screenshot(path=FOLDER / "finding.png", clip=box)
+        box = shown.bounding_box()
+        retry = shown.get_by_role("listitem").filter(has_text="EVAL").nth(1).bounding_box()
+        left, top = box["x"] - MARGIN, box["y"] - 4
+        height = retry["y"] + retry["height"] + 6 - top  # with the arrow's head, but not the next label
+        clip = {"x": left, "y": top, "width": box["width"] + 2 * MARGIN, "height": height}
+        page.screenshot(path=FOLDER / "finding.png", clip=clip)
 
 
 if __name__ == "__main__":
