@@ -164,7 +164,7 @@ def test_a_late_fault_names_the_step_that_held_it(between):
     assert "sleep 8'\" (add `background: true`" in note
     assert result.as_json()["steps"][-1]["late_s"] >= 6
     assert note in summary(scenario, result)
-    assert note in run_page_data(scenario, result, "")["run"]["system"]["notes"]
+    assert note in run_page_data(scenario, result, "")["run"]["system"]["run_notes"]
 
 
 @pytest.mark.parametrize("seed", range(4))

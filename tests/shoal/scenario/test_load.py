@@ -210,9 +210,9 @@ def test_there_is_a_json_schema() -> None:
 
 def test_every_step_and_its_keys_are_listed() -> None:
     shown = CliRunner().invoke(list_steps, env={"COLUMNS": "200"}).stdout
-    assert re.search(r"^loss +rate \[burst\] +Drops a fraction", shown, re.MULTILINE), shown
+    assert re.search(r"^loss +rate \[burst\] +Drops packets", shown, re.MULTILINE), shown
     assert re.search(
-        r"^pause +for \[node\] \[container\] \[nodes\] \[containers\] \[pick\] \[optional\] +A host or a",
+        r"^pause +for \[node\] \[container\] \[nodes\] \[containers\] \[pick\] \[optional\] +Freezes a host",
         shown,
         re.MULTILINE,
     ), shown
