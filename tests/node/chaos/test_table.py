@@ -262,5 +262,5 @@ def test_what_makes_no_sense_is_refused() -> None:
         partition(planes=())
     with pytest.raises(InvalidParameter, match="without a name"):
         partition("")
-    with pytest.raises(InvalidParameter, match=f"at most {PEERS_MAX} nodes"):
+    with pytest.raises(InvalidParameter, match=f"at most {PEERS_MAX} hosts"):
         partition(*(f"n{number}" for number in range(PEERS_MAX + 1)))
