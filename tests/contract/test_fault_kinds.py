@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+import itertools
 import random
 from dataclasses import dataclass
 
 import pytest
 
+from shoal.node.chaos.connections import PacketConntrackState
 from shoal.node.chaos.effects import CombinedFaultEffect
-from shoal.node.chaos.faults import Fault, FaultInjectionRequest, Scope
+from shoal.node.chaos.faults import Direction, Fault, FaultInjectionRequest, Scope, TrafficAttributes
 from shoal.node.chaos.impairments.calls import CallFault
 from shoal.node.chaos.impairments.catalog import KINDS
 from shoal.node.chaos.impairments.packet_fault import Harm, PacketFault, Stage
 from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.impairments.selective import Loss
-from shoal.node.chaos.kinds import Kind, Mode, default_planes
+from shoal.node.chaos.kinds import Flows, Kind, Mode, Plane, default_planes
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.edge.grpc import messages
 from shoal.node.wire.super_frame import cut
@@ -23,6 +25,7 @@ from tests.support.fault_tables import table_with, treat
 from tests.support.super_frames import whole
 
 PACKET_FAULTS = [kind for kind in EXAMPLE_KINDS if isinstance(kind, PacketFault)] + [Partition(Mode.REJECT)]
+SOME_FLOWS = [flows for flows in Flows if flows is not Flows.ALL]
 SUPER_FRAMES = [whole(segments * 1448, mss=1448) for segments in (40, 3, 17, 2, 41)] * 10
 
 
@@ -82,6 +85,27 @@ def test_it_says_if_it_rejects(kind: PacketFault) -> None:
     table = table_with(kind)
     modes = {effect.mode for frame in SUPER_FRAMES for _, effect in treat(table, frame)}
     assert kind.rejects == (Mode.REJECT in modes)
+
+
+@pytest.mark.parametrize(
+    "kind", [*PACKET_FAULTS, *(Partition(flows=flows) for flows in SOME_FLOWS)], ids=repr
+)
+def test_it_says_if_it_tells_connections_apart(kind: PacketFault) -> None:
+    def effects_on(tracked: PacketConntrackState) -> tuple[CombinedFaultEffect, ...]:
+        table = table_with(kind, rng=SameChances(1))
+        traffic = TrafficAttributes(Plane.DATA, Direction.OUTGOING, "b", 1500, tracked=tracked)
+        return tuple(table.apply_to_traffic(traffic, 1.0) for _ in range(100))
+
+    states = itertools.product((0, 99), (False, True), (False, True))
+    first, *others = (effects_on(PacketConntrackState(*state)) for state in states)
+    assert kind.needs_connection_tracking == any(effects != first for effects in others)
+
+
+@pytest.mark.parametrize("kind", [*EXAMPLE_KINDS, Partition(period_s=2.0)], ids=repr)
+def test_it_announces_when_it_switches_on_or_off(kind: Kind) -> None:
+    for before, now in itertools.pairwise(tenths / 10 for tenths in range(6000)):
+        if kind.stops_all_traffic(0.0, before) != kind.stops_all_traffic(0.0, now):
+            assert before < kind.next_change_time(0.0, before) <= now
 
 
 @pytest.mark.parametrize("kind", PACKET_FAULTS, ids=repr)
