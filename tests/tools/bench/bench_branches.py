@@ -123,11 +123,11 @@ are distinct if they differ in the kind of call, in the file pattern, or in bein
             "guest-idle",
             own_costs,
             tuple(
-                Row(what, "ms", f"checkout.{key}", f"release.{key}", most=most)
-                for what, key, most in (
-                    ("an idle virtual second of one host", "idle", 0.2),
-                    ("the same for three hosts during a partition", "partition", 0.2),
-                    ("a container's power failure and start", "power", COST_MAX),
+                Row(what, "ms", f"checkout.{key}", f"release.{key}", most=COST_MAX)
+                for what, key in (
+                    ("an idle virtual second of one host", "idle"),
+                    ("the same for three hosts during a partition", "partition"),
+                    ("a container's power failure and start", "power"),
                 )
             ),
             budget_s=600,

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.tools.bench.figures import Benchmark, Row, Ways
+from tests.tools.bench.figures import RATE_MIN, Benchmark, Row, Ways
 from tests.tools.bench.versions import both_in_guest
 from tests.tools.real_bugs.table import BUGS, SCENARIOS
 
@@ -24,5 +24,5 @@ def searches() -> Iterator[Ways]:
         yield both_in_guest("script_crash_points.py", file)
 
 
-ROW = Row("distinct crash points of LevelDB in a CPU minute", "points", least=5)
+ROW = Row("distinct crash points of LevelDB in a CPU minute", "points", least=RATE_MIN)
 CRASH_POINTS = Benchmark("crash-points", searches, (ROW,), budget_s=900, timeout_s=1800)

@@ -16,7 +16,6 @@ from shoal.guest.experiment import Experiment
 from shoal.scenario.files.load import load
 
 POINT = re.compile(r"just (before|after) (\w+) \d+ of (\S+)")
-"""Version 0.5.0 has a crash point only in the description of its fault."""
 
 
 def main():
