@@ -105,7 +105,7 @@ def schema() -> dict[str, Any]:
     )
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
-        "title": "What nodes of Shoal publish over MQTT",
+        "title": "What hosts of Shoal publish over MQTT",
         "topics": {
             topic("+", "+", rest): payload_schema
             for rest, payload_schema in zip(PAYLOADS, schemas, strict=True)

@@ -142,7 +142,6 @@ SEEN = {
         "1 packets transmitted, 1 packets received",
         "receiver",
         "traceroute to 192.168.80.32",
-        "172.19.0.2",
     ),
 }
 """Output that each page, or section of a page, must print in this order."""

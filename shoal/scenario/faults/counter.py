@@ -41,11 +41,11 @@ _UNITS: dict[Plane, Unit] = {
     Plane.BALANCERS: "call",
 }
 _ADVICE = {
-    Plane.NAMES: "no container asked for a name meanwhile: add traffic with kind: resolve",
-    Plane.CLOCK: "no program read this clock meanwhile: make the fault longer",
-    Plane.PORTS: "nobody asked for a published port meanwhile: add traffic to one",
-    Plane.TRACKING: "no container with connections ended meanwhile: remove one during the fault",
-    Plane.BALANCERS: "no task stopped meanwhile: scale or update a service during the fault",
+    Plane.NAMES: "no container asked for a name during the fault: add traffic with kind: resolve",
+    Plane.CLOCK: "no program read this clock during the fault: make it longer",
+    Plane.PORTS: "nobody asked for a published port during the fault: add traffic to one",
+    Plane.TRACKING: "no container with connections ended during the fault: remove one while it lasts",
+    Plane.BALANCERS: "no task stopped during the fault: scale or update a service while it lasts",
 }
 _NO_PACKET = "no packet of a container met it: add traffic, make it longer, or check its hosts and names"
 _NO_CALL = "no call or change of the store met it: make it longer, or change something during the fault"

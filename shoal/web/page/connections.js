@@ -33,7 +33,7 @@ export function connections(page) {
   const row = ({ alike, latest }) => html`<li><button class="row" aria-pressed=${alike.includes(page.selection.connection)} @click=${() => page.showConnection(latest)}>
     <span class="name">${nameOf(latest.value)} <span class=${lookOf(latest.value)}>${fateOf(latest.value)}</span></span> <span class="soft">${page.clock(latest.at)}</span></button></li>`;
   return html`<section class="box connections" aria-label="Connections"><div class="controls"><h2>Connections</h2>
-      <input type="search" aria-label="Filter" placeholder="name, port, fate" .value=${page.filter} @input=${({ target }) => page.change({ filter: target.value })}></div>
+      <input type="search" aria-label="Filter" placeholder="name, port, outcome" .value=${page.filter} @input=${({ target }) => page.change({ filter: target.value })}></div>
     <ul>${byName(rows.slice(0, ROWS_MAX), row)}</ul>
     ${rows.length > ROWS_MAX ? html`<p class="soft">The filter finds the other ${rows.length - ROWS_MAX}.</p>` : rows.length ? nothing : html`<p class="soft">None matches the filter.</p>`}</section>`;
 }
