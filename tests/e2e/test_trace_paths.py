@@ -175,9 +175,8 @@ def test_the_command_follows_the_mesh(swarm: Cluster) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("swarm", ["another-live"], indirect=True)  # the test changes its hosts for good
 def test_paths_stay_the_same_when_the_kernel_routes_for_the_hosts(swarm: Cluster) -> None:
-    if swarm.is_simulated:
-        pytest.skip("a simulated host has no kernel")
     admin = {
         "Image": "alpine",
         "Cmd": ["sleep", "600"],

@@ -25,6 +25,7 @@ from tests.support.compilers import go_program
 from tests.support.debian import Release, cache
 from tests.support.session import need_command
 from tests.support.waiting import wait_until
+from tests.tools.yardstick.table import MONGODB
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 HOST = "127.0.0.1"
@@ -143,9 +144,8 @@ def redis(tmp_path_factory):
 @pytest.fixture(scope="module")
 def mongod(tmp_path_factory):
     """Run a replica set with one member, since transactions need one."""
-    server, shell = shutil.which("mongod"), shutil.which("mongosh") or shutil.which("mongo")
-    if not (server and shell):
-        pytest.skip("needs mongod and its shell, which Debian does not have")
+    need_command("micromamba", "micromamba")  # Debian has no MongoDB
+    server, shell = (MONGODB.folder() / "bin" / name for name in ("mongod", "mongo"))
     options = ["--bind_ip", HOST, "--port", "PORT", "--nounixsocket", "--replSet", "one", "--dbpath", "."]
     with serving(server, *options, cwd=tmp_path_factory.mktemp("mongod"), stdout=subprocess.DEVNULL) as port:
         run(shell, f"{HOST}:{port}", "--eval", "rs.initiate(); while (!db.isMaster().ismaster) sleep(100)")
