@@ -19,6 +19,8 @@ from shoal.scenario.ready.session import OTHER_VALUE, AccessDenied, NoEffect, No
 OWN_DATABASE = "shoal"
 UNAUTHORIZED, AUTHENTICATION_FAILED = 13, 18
 MAJORITY = WriteConcern("majority", j=True)
+JOURNALED = WriteConcern(1, j=True)
+"""The safest concern without a replica set. There, MongoDB confirms MAJORITY before it is durable."""
 WRITE_CONCERNS = {
     "linearizable": MAJORITY,
     "majority": MAJORITY,
@@ -74,7 +76,9 @@ class MongodbSession(Session):
         if not self.has_store(store):
             try:
                 with pymongo.timeout(SERVER_TIMEOUT_FACTOR * self.timeout_s):
-                    self._database.create_collection(store, write_concern=MAJORITY, check_exists=False)
+                    self._database.create_collection(
+                        store, write_concern=self._safest_concern, check_exists=False
+                    )
             except OperationFailure as error:
                 raise self._classified(error) from None
 
@@ -83,7 +87,7 @@ class MongodbSession(Session):
             value = self._read(store, key, may_lag=may_lag)
             if self._is_standalone and WRITE_CONCERNS[self.consistency] is MAJORITY and not may_lag:
                 # A single server shows a write before it is durable, so a crash could take the value back.
-                collection = self._database.get_collection(store, write_concern=MAJORITY)
+                collection = self._database.get_collection(store, write_concern=JOURNALED)
                 collection.update_one({"_id": BARRIER}, {"$inc": {"v": 1}}, upsert=True)
         return value
 
@@ -106,9 +110,9 @@ class MongodbSession(Session):
 
     def _write(self, store: str, key: int, request: Request) -> None:
         self._require_primary()
-        collection: Collection[dict[str, Any]] = self._database.get_collection(
-            store, write_concern=WRITE_CONCERNS[self.consistency]
-        )
+        is_safest = self.consistency == "linearizable"
+        concern = self._safest_concern if is_safest else WRITE_CONCERNS[self.consistency]
+        collection: Collection[dict[str, Any]] = self._database.get_collection(store, write_concern=concern)
         if self.spec.model == "set":
             collection.insert_one({"_id": request.argument})
         elif request.function == "cas":
@@ -118,6 +122,10 @@ class MongodbSession(Session):
         else:
             operator = "$inc" if self.spec.model == "counter" else "$set"
             collection.update_one({"_id": key}, {operator: {"v": request.argument}}, upsert=True)
+
+    @property
+    def _safest_concern(self) -> WriteConcern:
+        return JOURNALED if self._is_standalone else MAJORITY
 
     def _require_primary(self) -> None:
         """Raise NotPrimary on a secondary. If a primary steps down, the next error ends the session."""

@@ -100,16 +100,22 @@ def test_mysql_does_not_guess_the_role_of_one_of_several_members(tmp_path):
             member.has_store("s")
 
 
-def test_a_value_from_a_single_mongodb_survives_a_kill(tmp_path):
+@pytest.mark.parametrize("last_operation", ["read", "write"])
+@pytest.mark.parametrize("attempt", range(3))  # the kill races with the journal
+def test_a_value_from_a_single_mongodb_survives_a_kill(tmp_path, last_operation, attempt):
     build = CLUSTERS["mongodb"].folder()
     server = ["env", f"LD_LIBRARY_PATH={build}", build / "mongod", "--dbpath", tmp_path, "--nounixsocket"]
     server += ["--bind_ip", HOST, "--port", "PORT", "--journalCommitInterval", 500]
     with serving(*server) as port, connected(mongodb.MongodbSession, port) as session:
         session.create_store("s")
         session.write("s", 0, Request("write", 1))
-        session._database.s.update_one({"_id": 0}, {"$set": {"v": 2}})  # it has not reached the journal yet
-        assert session.read("s", 0, may_lag=False) == 2
-        os.kill(int((tmp_path / "mongod.lock").read_text()), signal.SIGKILL)
+        process = int((tmp_path / "mongod.lock").read_text())
+        if last_operation == "write":
+            session.write("s", 0, Request("write", 2))
+        else:
+            session._database.s.update_one({"_id": 0}, {"$set": {"v": 2}})  # it is not in the journal yet
+            assert session.read("s", 0, may_lag=False) == 2
+        os.kill(process, signal.SIGKILL)
     with serving(*server) as port, connected(mongodb.MongodbSession, port) as session:
         session._database.command("profile", 2)
         assert session.read("s", 0, may_lag=False) == 2
