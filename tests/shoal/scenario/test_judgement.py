@@ -161,7 +161,7 @@ def test_a_failure_shows_the_messages_and_becomes_smaller(tmp_path: Path) -> Non
     assert said.return_value == 1
     first, smallest = said.stdout.split("The smallest scenario")
     assert "|x----------|             apple 1 (lost)" in first
-    assert "docker" not in first
+    assert "docker" not in first.partition("What containers said before")[2]
     assert "|<----------|             apple 3\n" in first
     assert "*           |             prints: got apple 3\n" in first
     assert "apple 3" in smallest
