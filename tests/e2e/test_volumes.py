@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.engine_client import EngineApiError, EngineClient
+from shoal.node.edge.builtin_images.machine import READ_ONLY
 from tests.e2e.conftest import Docker
 
 
@@ -84,6 +85,20 @@ def test_a_working_directory_behind_a_link_is_never_created_on_the_machine(
     (mounted / "link").symlink_to(outside)
     real("node-1", "run", "--rm", "-w", "/srv/link/new", "-v", f"{mounted}:/srv", "host", "true")
     assert list(outside.iterdir()) == []
+
+
+def test_a_mount_that_hides_the_python_of_the_image_is_named(real: Docker, tmp_path: Path) -> None:
+    def warnings(mount: str, image: str) -> str:
+        done = real("node-1", "run", "--rm", "-v", mount, image, "/bin/true")
+        assert done.code == 0, done.err
+        return done.err
+
+    checkout = Path(__file__).resolve().parents[2]
+    has_own_mount = checkout.parts[1] not in READ_ONLY  # or else it comes with /opt or /usr
+    said = warnings(f"{tmp_path}:{checkout}", "python")
+    assert (f"The mount at {checkout} hides {checkout}" in said) == has_own_mount
+    assert "hides" not in warnings(f"{checkout}:{checkout}:ro", "python")
+    assert "hides" not in warnings(f"{tmp_path}:/opt", "host")
 
 
 def test_nobody_copies_into_what_a_container_may_only_read(real: Docker, tmp_path: Path) -> None:

@@ -15,6 +15,7 @@ from shoal.linux.root_advice import as_root
 from ...model.mount import MountPoint
 from ...runtime.runtime import MachineLimitation, ProgramSpec
 from ...runtime.users import User
+from ..builtin_images.machine import machine_folders_to_bind_mount
 from ..keeper import user_ids
 from ..keeper.own_id import OwnId
 
@@ -57,6 +58,23 @@ def describe_foreign_folders(mounts: Iterable[MountPoint]) -> list[str]:
         for folder in folders
         if (found := _find_foreign_data(folder)) is not None
     ]
+
+
+def describe_hidden_python(image_folders: Iterable[Path], mounts: Iterable[MountPoint]) -> list[str]:
+    """Name each mount that covers the Python of a built-in image, which has the same path as on the machine.
+
+    ``image_folders`` are all folders that the image takes from this machine.
+    """
+    python_folders = sorted(set(image_folders) - set(machine_folders_to_bind_mount()))
+    warnings = []
+    for mount in mounts:
+        hidden = [folder for folder in python_folders if folder.is_relative_to(mount.destination)]
+        if hidden and Path(mount.source) != Path(mount.destination):
+            warnings.append(
+                f"The mount at {mount.destination} hides {hidden[0]}, which the Python of this built-in "
+                "image needs. Mount it at another path, or pull an image with its own Python"
+            )
+    return warnings
 
 
 def describe_closed_path(path: Path) -> str:

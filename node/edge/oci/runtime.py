@@ -27,7 +27,7 @@ from ...model.ids import short
 from ...model.mount import NAMESPACES, MountPoint
 from ...model.status import FastPathStatus
 from ...runtime import users
-from ...runtime.catalogue import Image
+from ...runtime.catalogue import Image, image_of_container
 from ...runtime.runtime import Limit, MachineLimitation, MemoryOnlyFile, ProgramSpec
 from ...stack.sandbox import Sandbox
 from ...tasks import start_task
@@ -150,6 +150,7 @@ class CrunRuntime:
         keeper, sources = await self.get_or_start_keeper(), self._bind_sources
         warnings = [
             *await self._foreign_folders(container),
+            *await self._hidden_python(container),
             await OwnIdChooser(container, keeper, sources).warning(),
         ]
         if any(mount.host_path == NAMESPACES for mount in container.mounts):
@@ -161,6 +162,12 @@ class CrunRuntime:
     async def _foreign_folders(self, container: ContainerRecord) -> list[str]:
         mounts = self._bind_sources.mounts_of_machine(container.mounts)
         return await asyncio.to_thread(limitations.describe_foreign_folders, mounts) if mounts else []
+
+    async def _hidden_python(self, container: ContainerRecord) -> list[str]:
+        if not container.mounts:
+            return []
+        tree = await self.trees.for_container(image_of_container(container))
+        return limitations.describe_hidden_python([bind.source for bind in tree.binds], container.mounts)
 
     async def unavailable_error(self, image: Image, mounts: Sequence[MountPoint]) -> NodeError | None:
         try:
