@@ -10,6 +10,7 @@ import urllib.request
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
+from urllib.error import URLError
 
 import pytest
 
@@ -57,7 +58,7 @@ def traffic_goes_on(swarm: Broken) -> bool:
     try:
         with urllib.request.urlopen(f"http://{address}:{PORT}", timeout=TIMEOUT_S) as page:
             return page.status == 200 and swarm.reaches("node-2", "probe", "web")
-    except ConnectionError:  # the node has just started, and the container not yet
+    except (ConnectionError, URLError):  # the node has just started, and the container not yet
         return False
 
 
