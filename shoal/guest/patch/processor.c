@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0
 /* Answers the instructions that would show a program the host: rdtsc, rdtscp and cpuid. */
+#include <linux/elf.h>
 #include <linux/prctl.h>
+#include <linux/ptrace.h>
 #include <linux/seq_file.h>
+#include <linux/uio.h>
+#include <linux/version.h>
 #include "seeded.h"
 
 #define ARCH_SET_CPUID 0x1012
@@ -105,6 +109,27 @@ void __wrap_segv_handler(int signal, void *info, struct uml_pt_regs *regs, void 
 	if (UPT_IS_USER(regs))
 		seeded_fault_around(UPT_FAULTINFO(regs));
 	__real_segv_handler(signal, info, regs, context);
+}
+
+/*
+ * The host takes only a whole XSAVE area. Linux 6.12 keeps too few bytes for a processor with AMX,
+ * whose registers come last. No program here uses them, so zeros stand in for them.
+ */
+int __real_put_fp_registers(int process, ulong *registers);
+int __wrap_put_fp_registers(int process, ulong *registers)
+{
+	int error = __real_put_fp_registers(process, registers);
+#if LINUX_VERSION_CODE < KERNEL_VERSION(6, 13, 0)
+	static char whole[16384];
+	struct kvec area = { whole, sizeof(whole) };
+
+	if (error == -EFAULT) {
+		memcpy(whole, registers, sizeof_field(struct uml_pt_regs, fp));
+		if (!syscall(__NR_ptrace, PTRACE_SETREGSET, process, NT_X86_XSTATE, &area))
+			return 0;
+	}
+#endif
+	return error;
 }
 
 typedef struct seq_operations seq_operations;
