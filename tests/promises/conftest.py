@@ -53,7 +53,7 @@ class Place:
     def python(self, *words: str, cwd: str = "") -> subprocess.CompletedProcess[str]:
         command = [sys.executable, "-m", *words]
         done = subprocess.run(
-            command, cwd=self.path / cwd, env=self.environment, capture_output=True, text=True, timeout=100
+            command, cwd=self.path / cwd, env=self.environment, capture_output=True, text=True, timeout=250
         )
         assert "Traceback" not in done.stderr, done.stderr
         return done

@@ -1,0 +1,8 @@
+title: 'shop, unsafe-retry:web:redis:EVAL'
+nodes: 5
+compose: ../compose.yaml
+place: {proxy: node-2, redis: node-3, web: node-4, worker: node-5}
+networks: {play_default: {ipam_options: {com.docker.network.ipam.serial: 'false'}, alias: shop_default}}
+finding: {kind: unsafe-retry, service: web, callee: redis, experiments: ['web -> redis: lose reply to EVAL']}
+timeline:
+  - {at: 0s, do: exec, local: true, folder: .., command: [pytest, tests/]}
