@@ -51,6 +51,8 @@ class Subscriber:
         self._selector = selectors.DefaultSelector()
         self._selector.register(self._output, selectors.EVENT_READ)
         self._rest = b""
+        self.latest: dict[str, dict[str, Any]] = {}
+        """The last message that was read of each topic."""
 
     def until(self, wanted: Callable[[str, dict[str, Any]], bool]) -> Message:
         """The next message that is wanted."""
@@ -62,8 +64,9 @@ class Subscriber:
                 self._rest = rest
                 topic, _, payload = line.decode().partition(" ")
                 seen.append(line.decode()[:200])
-                if wanted(topic, json.loads(payload)):
-                    return topic, json.loads(payload)
+                self.latest[topic] = json.loads(payload)
+                if wanted(topic, self.latest[topic]):
+                    return topic, self.latest[topic]
             elif self._selector.select(0.1):
                 self._rest += self._output.read1(65536)
         raise AssertionError("it did not come; what came:\n" + "\n".join(seen))
@@ -119,7 +122,8 @@ def test_a_container_a_fault_and_drops_are_seen(subscriber: Subscriber) -> None:
     node_engine.request_json("POST", f"/containers/{identity}/start")
     subscriber.event("network", "connect", name="app", container=identity[:12])
     assert subscriber.event("container", "start", name="web")["fields"]["image"] == "alpine"
-    subscriber.until(lambda topic, state: topic.endswith("/node-1/state") and state["containers"] == 1)
+    # The new state can come before the event, or after it.
+    subscriber.until(lambda *_: subscriber.latest[f"shoal/{NAME}/node-1/state"]["containers"] == 1)
 
     node_engine.exec_in_container("web", ["ping", "-c", "1", "-W", "1", "10.0.1.200"])
     assert subscriber.event("drop", "first", network="app")["fields"]["meaning"]
