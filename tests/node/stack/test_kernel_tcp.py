@@ -208,7 +208,7 @@ async def test_who_does_not_read_is_not_flooded_and_loses_nothing(kernel: Kernel
             sending = asyncio.create_task(send_and_finish(theirs, back))
             block = stream._connection.block
             while (
-                block.sending.window
+                block.sending.window >= block.sending.mss  # Linux can keep offering a rest that it won't take
                 or block.rto.timeout_s < 0.5
                 or block.receiving.window_to_advertise() > 127
             ):
