@@ -213,6 +213,8 @@ async def test_who_does_not_read_is_not_flooded_and_loses_nothing(kernel: Kernel
                 or block.receiving.window_to_advertise() > 127
             ):
                 await asyncio.sleep(0.01)  # until both windows are shut, and ours was probed twice
+            bytes_in_flight = block.sending.highest - block.sending.unacknowledged
+            assert bytes_in_flight <= block.sending.mss
             assert not writing.done()
             assert not sending.done()
             heard, received = await asyncio.gather(receive_all(theirs), read_all(stream))
