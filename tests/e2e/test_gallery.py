@@ -15,9 +15,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.deletion import delete_cluster_directory
-from shoal.guest.kernel.build import find_or_build_kernel
 from shoal.guest.processor import can_hide_random_instructions
-from shoal.guest.progress import Progress
 from tests.e2e.gallery_images import KEEPALIVED, PATRONI, images, keepalived, mongodb, saved
 from tests.node.images.terminal import Terminal
 
@@ -60,7 +58,7 @@ def disks(engine, request):
 def play(laptop, engine, request):
     """Plays a scenario, and returns its result. The system alone must decide the verdict."""
     if engine == "sim":
-        find_or_build_kernel(Progress(), downloads=True)
+        request.getfixturevalue("guest_kernel")
 
     def run(file, variables="", *, fails, uses_rdrand=False, workloads=1):
         command = f"{variables} shoal {engine} gallery/{file} --name default --seed {request.param} --json"

@@ -122,11 +122,10 @@ def test_a_service_that_declares_no_data_folder_keeps_its_real_one(sh):
 
 
 @pytest.mark.long
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1800)
 @pytest.mark.parametrize("command", ["play", "sim"])
 def test_a_bind_mount_can_be_a_data_folder(sh, command, request):
-    if command == "play":
-        request.getfixturevalue("fuse")
+    request.getfixturevalue("fuse" if command == "play" else "guest_kernel")
     steps = [
         ("db", f"{IS_AS_CLOSED}; touch /d/new"),
         {"do": "disk", "container": "db", "failing": True, "for": "5s"},
@@ -137,9 +136,11 @@ def test_a_bind_mount_can_be_a_data_folder(sh, command, request):
 
 
 @pytest.mark.long
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1800)
 @pytest.mark.parametrize("command", ["play", "sim"])
-def test_a_server_with_the_id_of_the_user_can_use_its_copy(sh, command):
+def test_a_server_with_the_id_of_the_user_can_use_its_copy(sh, command, request):
+    if command == "sim":
+        request.getfixturevalue("guest_kernel")
     sh("mkdir -m 700 app/own; echo mine >app/own/rows")
     service = {**SERVER, "user": f"{os.geteuid()}:{os.getegid()}", "volumes": ["./own:/d"]}
     sh.write({"db": service}, [("db", "grep mine /d/rows; rm /d/rows")])

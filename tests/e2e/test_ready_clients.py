@@ -62,7 +62,9 @@ def test_all_workloads_pass_and_go_on_after_a_kill(system, tmp_path, further_ids
 
 
 @pytest.mark.parametrize("engine", ["play", "sim"])
-def test_three_lines_search_a_cluster_whose_image_has_no_shell(engine, tmp_path, further_ids, crun):
+def test_three_lines_search_a_cluster_whose_image_has_no_shell(engine, tmp_path, further_ids, crun, request):
+    if engine == "sim":
+        request.getfixturevalue("guest_kernel")
     project = yaml.safe_load((SCENARIOS.parent / "etcd/compose.yaml").read_text())
     services = {
         name: {"build": ".", "environment": own["environment"]} for name, own in project["services"].items()

@@ -26,6 +26,8 @@ import pytest
 from hypothesis import HealthCheck, given, settings, strategies
 
 from shoal.cluster.live.versions import read_program_version
+from shoal.guest.kernel.build import find_or_build_kernel
+from shoal.guest.progress import Progress
 from shoal.linux.crun import PERMITTED
 from shoal.node.edge.keeper import user_ids
 from shoal.node.edge.keeper.disk.requests import check_fuse_device
@@ -168,6 +170,12 @@ def fuse() -> None:
         check_fuse_device()
     except OSError as error:
         pytest.skip(f"{error}; or {NEEDS_ROOT}")
+
+
+@pytest.fixture
+def guest_kernel(crun: str) -> None:
+    """Build the guest kernel unless it is cached. A command under test may not download its source."""
+    find_or_build_kernel(Progress(), downloads=True)
 
 
 @pytest.fixture(scope="session")

@@ -43,7 +43,9 @@ def project(tmp_path):
 
 @pytest.mark.long
 @pytest.mark.parametrize("command", ["shoal play s.yaml {}", "shoal sim s.yaml {}", TRY])
-def test_each_report_says_it(sh, project, command):
+def test_each_report_says_it(sh, project, command, request):
+    if command.startswith("shoal sim"):
+        request.getfixturevalue("guest_kernel")
     sh(command.format("--json --junit r.xml") + " >r.json || test $? = 3", project)
     for report in ("r.json", "r.xml"):
         assert IMITATION in (text := (project / report).read_text())

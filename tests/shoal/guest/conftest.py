@@ -9,8 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from shoal.guest.kernel.build import find_or_build_kernel
-from shoal.guest.progress import Progress
 from tests.node.images.terminal import Terminal
 from tests.shoal.guest.compiling import compile_programs
 
@@ -32,9 +30,8 @@ class User(Terminal):
 
 
 @pytest.fixture
-def sh(compiled, crun):
+def sh(compiled, guest_kernel):
     """A terminal in a folder that has the programs in app/."""
-    find_or_build_kernel(Progress(), downloads=True)
     with tempfile.TemporaryDirectory(prefix="shoal-") as name:  # a short path, for sockets lie in it
         shutil.copytree(compiled, Path(name, "app"))
         yield User(Path(name))

@@ -14,8 +14,6 @@ from pathlib import Path
 
 import pytest
 
-from shoal.guest.kernel.build import find_or_build_kernel
-from shoal.guest.progress import Progress
 from tests.shoal.masking.canaries import FORMS, PRINTS, UNSUSPICIOUS_FORMS, as_variables, generate, leaks
 from tests.support.session import need_command
 
@@ -230,9 +228,9 @@ def test_references_come_from_the_whole_project_and_fit_any_key(user):
 
 
 @pytest.mark.parametrize("command", ["play", pytest.param("sim", marks=pytest.mark.long)])
-def test_a_compose_project_live_and_in_the_guest(user, real_programs, command):
+def test_a_compose_project_live_and_in_the_guest(user, real_programs, command, request):
     if command == "sim":
-        find_or_build_kernel(Progress(), downloads=True)
+        request.getfixturevalue("guest_kernel")
     user.write_project()
     timeline = [
         {"at": "0s", "do": "delay", "delay": "1ms", "for": "3s"},  # the fast path is not recorded

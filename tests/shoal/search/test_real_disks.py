@@ -2,7 +2,6 @@
 
 import pytest
 
-from shoal.guest.kernel.build import Progress, find_or_build_kernel
 from tests.shoal.search.searches import SET, as_json, scenario_file
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), pytest.mark.usefixtures("namespaces")]
@@ -14,7 +13,7 @@ def command(request):
     if request.param == "live":
         request.getfixturevalue("fuse")
         return ["play"]
-    find_or_build_kernel(Progress(), downloads=True)
+    request.getfixturevalue("guest_kernel")
     return ["sim", "--guest"]
 
 
