@@ -1,4 +1,4 @@
-"""The findings that `shoal try` of 0.6.0 has saved still play. It saved those in data/ for the buggy shop."""
+"""What `shoal try` of earlier releases has saved still plays. The files in data/ are for the buggy shop."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from tests.support.addresses import free_port
 
 SHOP = Path(__file__).parents[2] / "examples/buggy-shop"
 SAVED = Path(__file__).with_name("data") / "findings-0.6.0"
+SCENARIOS = SAVED.with_name("scenarios-0.5.0")
 KINDS = {
     "stays-broken", "stale-address", "gives-up", "dead-connection", "start-order", "lasting-damage", "crash",
     "unsafe-retry", "false-success", "wrong-reply", "lost-job", "no-timeout", "retry-storm", "hidden-exit",
@@ -31,8 +32,11 @@ EXPERIMENTS = {
 
 @pytest.fixture
 def shop(place):
-    shutil.copytree(SAVED, shutil.copytree(SHOP, place.path / "shop") / "shoal-try", dirs_exist_ok=True)
-    return place.path / "shop"
+    project = shutil.copytree(SHOP, place.path / "shop")
+    for saved in SAVED, SCENARIOS:
+        shutil.copytree(saved, project / "shoal-try", dirs_exist_ok=True)
+    place.environment["SHOP_PORT"] = str(free_port("127.0.0.1", socket.SOCK_STREAM))
+    return project
 
 
 def test_each_kind_and_experiment_that_a_file_can_name_still_exists():
@@ -50,6 +54,22 @@ def test_a_saved_finding_opens(shop, name):
 @pytest.mark.alone
 @pytest.mark.usefixtures("crun", "docker_cli", "namespaces")
 def test_a_saved_finding_is_confirmed_again(place, shop):
-    place.environment["SHOP_PORT"] = str(free_port("127.0.0.1", socket.SOCK_STREAM))
     said = place.refusal("play shoal-try/unsafe-retry-web-redis-EVAL.yaml --allow-local", cwd="shop")
     assert "web repeats EVAL to redis when the reply is lost" in " ".join(said.split())
+
+
+@pytest.mark.parametrize("name", sorted(file.name for file in SCENARIOS.iterdir()))
+def test_a_saved_scenario_opens_with_all_its_steps(shop, name):
+    assert len(load(shop / "shoal-try" / name).timeline) == 5
+
+
+@pytest.mark.long
+@pytest.mark.alone
+@pytest.mark.timeout(600)
+@pytest.mark.usefixtures("crun", "docker_cli", "namespaces")
+def test_a_saved_scenario_fails_until_the_shop_is_repaired(place, shop):
+    command = "play shoal-try/redis-kill.yaml --allow-local"
+    broken = place.python("shoal", *command.split(), cwd="shop")
+    assert broken.returncode == 1, broken.stdout + broken.stderr
+    place.environment["RECONNECT"] = "fixed"
+    place.shoal(command, cwd="shop")

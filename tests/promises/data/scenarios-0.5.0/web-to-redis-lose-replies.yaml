@@ -1,0 +1,11 @@
+title: 'buggy-shop, web -> redis: lose replies'
+nodes: 5
+compose: ../compose.yaml
+place: {proxy: node-2, redis: node-3, web: node-4, worker: node-5}
+networks: {play_default: {ipam_options: {com.docker.network.ipam.serial: 'false'}, alias: buggy-shop_default}}
+timeline:
+  - {at: 0s, do: exec, local: true, folder: .., command: [pytest, tests/], within: 39s, blocks: true}
+  - {at: 0s, do: partition, for: 3m, direction: incoming, containers: [web, web-2], to: [redis], protocols: [tcp], ports: [6379], flows: payload}
+  - {at: 200ms, do: exec, local: true, folder: .., command: [pytest, tests/], timeout: 62s, may_fail: true}
+  - {at: 9.2s, do: heal}
+  - {at: 9.7s, do: exec, local: true, folder: .., command: [pytest, tests/], within: 30s, timeout: 54s}
