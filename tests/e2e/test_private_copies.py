@@ -122,7 +122,7 @@ def test_a_service_that_declares_no_data_folder_keeps_its_real_one(sh):
 
 
 @pytest.mark.long
-@pytest.mark.timeout(1800)
+@pytest.mark.timeout(900)
 @pytest.mark.parametrize("command", ["play", "sim"])
 def test_a_bind_mount_can_be_a_data_folder(sh, command, request):
     request.getfixturevalue("fuse" if command == "play" else "guest_kernel")
@@ -136,7 +136,7 @@ def test_a_bind_mount_can_be_a_data_folder(sh, command, request):
 
 
 @pytest.mark.long
-@pytest.mark.timeout(1800)
+@pytest.mark.timeout(900)
 @pytest.mark.parametrize("command", ["play", "sim"])
 def test_a_server_with_the_id_of_the_user_can_use_its_copy(sh, command, request):
     if command == "sim":

@@ -175,7 +175,12 @@ def fuse() -> None:
 @pytest.fixture
 def guest_kernel(crun: str) -> None:
     """Build the guest kernel unless it is cached. A command under test may not download its source."""
-    find_or_build_kernel(Progress(), downloads=True)
+    # The build can take longer than a test may, so the timer of pytest-timeout stops during the build.
+    remaining_s, _ = signal.setitimer(signal.ITIMER_REAL, 0)
+    try:
+        find_or_build_kernel(Progress(), downloads=True)
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, remaining_s)
 
 
 @pytest.fixture(scope="session")
