@@ -29,19 +29,25 @@ OPTIONS = (
     ("grpc.max_receive_message_length", ANSWER_BYTES_MAX),
     # Reconnect to a restarted node within a second; gRPC's default backoff grows to two minutes.
     ("grpc.initial_reconnect_backoff_ms", 100),
-    ("grpc.min_reconnect_backoff_ms", 500),
     ("grpc.max_reconnect_backoff_ms", 1_000),
     # A frozen peer, or one whose machine has failed, does not close its connections.
     ("grpc.keepalive_time_ms", KEEPALIVE_MS),
 )
 PING_S = 5.0
+HANDSHAKE_S = 5.0
+"""How long either end may take to set up a connection, including TLS."""
 
 
 def grpc_options(ping_s: float = PING_S) -> tuple[tuple[str, int], ...]:
     """Return the gRPC options for a channel or server, with a keepalive timeout of ``ping_s`` seconds."""
     ping_ms = round(ping_s * timeouts.timeout_scale_factor() * 1000)
-    # Without the second, gRPC waits a minute despite the first.
-    return (*OPTIONS, ("grpc.keepalive_timeout_ms", ping_ms), ("grpc.http2.ping_timeout_ms", ping_ms))
+    handshake_ms = round(HANDSHAKE_S * timeouts.timeout_scale_factor() * 1000)
+    return (
+        *OPTIONS,
+        ("grpc.min_reconnect_backoff_ms", handshake_ms),  # despite its name, the timeout of one attempt
+        ("grpc.keepalive_timeout_ms", ping_ms),
+        ("grpc.http2.ping_timeout_ms", ping_ms),  # otherwise gRPC waits a minute, despite the line above
+    )
 
 
 def connect(address: str, credentials: Any = None, ping_s: float = PING_S) -> Any:

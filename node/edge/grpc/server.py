@@ -14,7 +14,7 @@ from shoal.machine import timeouts
 
 from ...errors import Unavailable
 from ..tls.authorization import AuthorizationInterceptor
-from .channels import KEEPALIVE_MS
+from .channels import HANDSHAKE_S, KEEPALIVE_MS
 
 REQUEST_BYTES_MAX = 64 * 1024
 CALLS_MAX = 256
@@ -22,8 +22,6 @@ CALLS_MAX = 256
 STREAMS_PER_CONNECTION_MAX = 64
 CONNECTIONS_MAX = 512
 """Further connections are closed at once, because any local user can connect and use up file descriptors."""
-HANDSHAKE_S = 5.0
-"""How long a caller may take for the TLS handshake."""
 
 OPTIONS = (
     ("grpc.so_reuseport", 0),  # two nodes on one port would take each other's calls: an error instead

@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 from shoal.node.chaos.control import RpcDroppedByFault
 from shoal.node.edge.clock import SystemClock
 from shoal.node.edge.grpc.channels import CHANNELS_MAX, GrpcChannelPool
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.edge.grpc.control import GrpcControlTransport
 from shoal.node.edge.grpc.messages import injection
 from shoal.node.errors import InvalidParameter, Unavailable
@@ -123,6 +124,28 @@ async def test_a_node_that_comes_back_is_found_again(bench: Bench) -> None:
                 return
             except NodeUnreachable:
                 await asyncio.sleep(0.05)
+
+
+@pytest.mark.slow
+async def test_a_busy_node_has_seconds_to_accept_a_connection(bench: Bench) -> None:
+    relayed = asyncio.Event()
+
+    async def copy(reader, writer):
+        with contextlib.closing(writer), contextlib.suppress(ConnectionError):
+            while data := await reader.read(65536):
+                writer.write(data)
+
+    async def relay_late(caller_reader, caller_writer):
+        await asyncio.sleep(1.5)
+        node_reader, node_writer = await asyncio.open_connection(*bench.address.split(":"))
+        await asyncio.gather(copy(caller_reader, node_writer), copy(node_reader, caller_writer))
+        relayed.set()
+
+    async with await asyncio.start_server(relay_late, "127.0.0.1") as relay:
+        port = relay.sockets[0].getsockname()[1]
+        async with NodeClient(f"127.0.0.1:{port}", timeout_s=TIMEOUT_S) as client:
+            assert await client.list_active_faults() == ()
+        await asyncio.wait_for(relayed.wait(), TIMEOUT_S)
 
 
 async def test_connections_are_bounded_and_idle_ones_closed() -> None:
