@@ -43,7 +43,7 @@ for opened in itertools.count(1):
             connection.connect(("st-web", 80))
             answers = connection.makefile()
             for number in numbers:
-                request = f"{number} {'x' * (9000 if number % 5000 == 0 else number % 500)}\\n".encode()
+                request = f"{number} {'x' * (9000 if number % 200 == 0 else number % 500)}\\n".encode()
                 connection.sendall(request)
                 if not (answer := answers.readline().split()):
                     break
@@ -51,6 +51,7 @@ for opened in itertools.count(1):
                 if time.monotonic() > next_word:
                     next_word = time.monotonic() + 0.1
                     print(number, opened, *answer[1:], flush=True)
+                time.sleep(0.002)  # leaves the only processor of `make stock` to the test's commands
     except OSError:
         time.sleep(0.1)
 """

@@ -8,7 +8,6 @@ import shlex
 import shutil
 import socket
 import subprocess
-import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -22,7 +21,7 @@ from tests.tools.fresh.story.kit import write_kit
 KIT = "opt/story"
 EXIT_MARK = "stock-exit "
 HANG_S = 3600.0
-"""The timeout of one command, in real seconds."""
+"""How long a command may print nothing, in real seconds. Its whole duration depends on the host."""
 PYTEST = ".venv/bin/python -m pytest -v --tb=short -p no:cacheprovider"
 SETTINGS = "SHOAL_NODE_INTERNET=false SHOAL_NO_SKIPS=1"
 
@@ -108,10 +107,10 @@ class Machine:
 
     def wait(self) -> int:
         """Show the shell's output up to its next exit code, and return that. Raises NoMachine."""
-        deadline, self.output = time.monotonic() + HANG_S, ""
+        self.output = ""
         while True:
             while b"\n" not in self._unread:
-                self._unread += self._receive(deadline)
+                self._unread += self._receive()
             line, _, self._unread = self._unread.partition(b"\n")
             text, mark, code = line.decode(errors="replace").partition(EXIT_MARK)
             if text:
@@ -120,13 +119,13 @@ class Machine:
             if mark:
                 return int(code)
 
-    def _receive(self, deadline: float) -> bytes:
-        self._port.settimeout(max(deadline - time.monotonic(), 0.001))
+    def _receive(self) -> bytes:
+        self._port.settimeout(HANG_S)
         try:
             if data := self._port.recv(65_536):
                 return data
         except TimeoutError:
-            raise NoMachine(f"a command has not ended in {HANG_S:.0f} s: see {self._console}") from None
+            raise NoMachine(f"it has printed nothing for {HANG_S:.0f} s: see {self._console}") from None
         except ConnectionResetError:
             pass
         raise NoMachine(f"it has stopped: see {self._console}")
