@@ -123,6 +123,12 @@ def test_conntrack_and_the_bridge_know_what_came_before_them(shell):
     assert re.search(rf"{mac} dev veth\w+ master docker0", shell("admin bridge fdb show br docker0"))
 
 
+def test_the_port_of_the_overlays_stays_open_and_its_device_is_hidden(shell):
+    assert "vxlan" not in shell("admin ip -d link")
+    shell("soon eval 'admin ss -Huln | grep 0.0.0.0:4789'")
+    shell("soon pings near 10.77.0.20")
+
+
 @pytest.mark.long
 def test_a_vxlan_device_of_the_user_shares_the_port_of_the_overlays(shell):
     for number, other in ((1, TWO), (2, ONE)):
@@ -150,3 +156,10 @@ def test_a_trace_is_the_same_whether_or_not_the_kernel_forwards(shell):
         assert hops() == before
     finally:
         shell("docker rm -f admin")
+
+
+@pytest.mark.long
+def test_the_open_port_follows_the_swarm(shell):
+    """This test comes last, because it ends the swarm."""
+    shell("admin true; docker swarm leave --force; soon eval '! admin ss -Huln | grep :4789'")
+    shell("docker swarm init --data-path-port 7789; soon eval 'admin ss -Huln | grep 0.0.0.0:7789'")

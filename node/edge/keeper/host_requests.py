@@ -12,6 +12,7 @@ from .mirrors import HostNetworkDeviceMirror
 from .networks import NetworkNamespaceManager
 from .nftables import NftCommandRunner
 from .programs import ContainerProcessManager
+from .vxlan_port import VxlanPortHolder
 
 
 class HostRequestHandlers:
@@ -43,6 +44,15 @@ class HostRequestHandlers:
         with self._networks.enter_namespace(self._networks.by_name[name]):
             self._mirror_of(name).use_uplinks()
             devices.run_ip_batch([devices.route_command("replace", route) for route in routes])
+        reply.send(None)
+
+    def hold_vxlan_port(self, reply: ReplySender[None], name: str, port: int) -> None:
+        """Hold the port of the overlays so that VXLAN devices can share it, or none if ``port`` is 0."""
+        network = self._networks.by_name[name]
+        if network.vxlan_port is None:
+            network.vxlan_port = VxlanPortHolder()
+        with self._networks.enter_namespace(network):
+            network.vxlan_port.hold(port)
         reply.send(None)
 
     def forget_neighbors(self, reply: ReplySender[None], name: str) -> None:

@@ -26,6 +26,7 @@ from . import interfaces as devices
 from . import offloads
 from .mirrors import HostNetworkDeviceMirror, NetworkDeviceSpec
 from .nftables import NftCommandRunner
+from .vxlan_port import VxlanPortHolder
 
 NAME_SERVER = "127.0.0.11"
 SETTINGS = {
@@ -82,6 +83,7 @@ class ContainerNetworkNamespace:
     outer: dict[str, int] = field(default_factory=dict)
     """The index of each interface's outer veth end."""
     mirrors: HostNetworkDeviceMirror | None = None
+    vxlan_port: VxlanPortHolder | None = None
 
 
 def _bring_up_commands(interface: InterfaceSpec) -> list[str]:
@@ -307,4 +309,6 @@ class NetworkNamespaceManager:
         The kernel destroys the namespace once no process is left in it.
         """
         if (network := self.by_name.pop(name, None)) is not None:
+            if network.vxlan_port is not None:
+                network.vxlan_port.close()
             os.close(network.namespace)

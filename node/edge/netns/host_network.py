@@ -96,7 +96,7 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
         await keeper.run_request(HostRequestHandlers.take_over, self.network, routes)
         self._takeover.append(takeover)
         for ports in self._ports:
-            ports.release_vxlan_port()
+            ports.share_vxlan_port(takeover.hold_vxlan_port)
         await takeover.start()
         await keeper.run_request(HostRequestHandlers.forget_neighbors, self.network)  # all are ROUTER_MAC
         return takeover
@@ -187,7 +187,7 @@ class HostNetworkModeSandbox(NetworkNamespaceSandbox):
                 HostNetworkPortSynchronizer(self._host, self._open_socket, self._listening_ports, self.expose)
             )
             if self._takeover:
-                self._ports[0].release_vxlan_port()
+                self._ports[0].share_vxlan_port(self._takeover[0].hold_vxlan_port)
 
     async def _listening_ports(self) -> list[ListeningPort]:
         """Return the ports on which real programs with `--network host` are listening. Raises OSError."""

@@ -1,9 +1,9 @@
 """Makes real programs with `--network host` share one set of ports with their emulated host.
 
 When a stub program or docker-proxy listens on a TCP port, a forwarding socket opens at that port in the real
-programs' network namespace. In a swarm, a UDP socket there also reserves the VXLAN port, until a user can
-make VXLAN devices. When a real program listens, its port is opened on this machine
-(node/edge/sockets/host_ports.py).
+programs' network namespace. In a swarm, a UDP socket there also reserves the VXLAN port. Once a user can make
+VXLAN devices, a hidden device does that instead (node/edge/keeper/vxlan_port.py). When a real program
+listens, its port is opened on this machine (node/edge/sockets/host_ports.py).
 """
 
 from __future__ import annotations
@@ -33,6 +33,8 @@ OpenSocket = Callable[[int], Awaitable[socket.socket]]
 ListeningPort = tuple[str, str, int]
 """A port on which a real program listens: protocol, address, number."""
 Listening = Callable[[], Awaitable[list[ListeningPort]]]
+HoldWithDevice = Callable[[int], Awaitable[None]]
+"""Has a VXLAN device hold this UDP port, or none if it is 0."""
 
 
 class HostNetworkPortSynchronizer:
@@ -52,7 +54,9 @@ class HostNetworkPortSynchronizer:
         """Ports of real programs, opened for programs of this machine."""
         self._tunnel: tuple[int, socket.socket] | None = None
         """The data path port, and the socket that holds it."""
-        self._reserves_tunnel = True
+        self._hold_with_device: HoldWithDevice | None = None
+        self._device_port: int | None = None
+        """The port that the device was last asked to hold."""
         self._changed = asyncio.Event()
         """Set when a simulated program or docker-proxy opens or closes a port."""
         host.stack.tcp.table.changed = self._changed.set
@@ -68,19 +72,29 @@ class HostNetworkPortSynchronizer:
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._changed.wait(), LOOK_S)
 
-    def release_vxlan_port(self) -> None:
-        """Free the VXLAN port for good. On Docker, all VXLAN devices of a host share it."""
-        self._reserves_tunnel = False
+    def share_vxlan_port(self, hold_with_device: HoldWithDevice) -> None:
+        """Hold the VXLAN port with a VXLAN device from now on, so that a user's devices can share it."""
+        self._hold_with_device = hold_with_device
+        self._close_tunnel_socket()
+        self._changed.set()
+
+    def _close_tunnel_socket(self) -> None:
         if self._tunnel is not None:
             self._tunnel[1].close()
             self._tunnel = None
 
     async def _reserve_vxlan_port(self) -> None:
         port = self._host.tunnel_port
+        if self._hold_with_device is None:
+            await self._reserve_with_socket(port)
+        elif port != self._device_port:
+            self._device_port = port
+            await self._hold_with_device(port)
+
+    async def _reserve_with_socket(self, port: int) -> None:
         if self._tunnel is not None and self._tunnel[0] != port:
-            self._tunnel[1].close()
-            self._tunnel = None
-        if port and self._tunnel is None and self._reserves_tunnel:
+            self._close_tunnel_socket()
+        if port and self._tunnel is None:
             holder = await self._open_socket(socket.SOCK_DGRAM)
             try:
                 holder.bind(("", port))
@@ -88,8 +102,8 @@ class HostNetworkPortSynchronizer:
                 holder.close()  # a real program has it
             else:
                 self._tunnel = port, holder
-            if not self._reserves_tunnel:  # it was released meanwhile
-                self.release_vxlan_port()
+            if self._hold_with_device is not None:  # the port was shared meanwhile
+                self._close_tunnel_socket()
 
     async def _forward_to_stub_programs(self) -> None:
         served = {listener.local[1] for listener in self._host.stack.tcp.table.sorted_listeners()}
@@ -134,8 +148,7 @@ class HostNetworkPortSynchronizer:
     def close(self) -> None:
         """Stop synchronizing ports, and close the sockets that were opened to forward or reserve them."""
         self._following.cancel()
-        if self._tunnel is not None:
-            self._tunnel[1].close()
+        self._close_tunnel_socket()
         self._host.stack.tcp.table.kernel_peer_ports = set()
         self._host.stack.tcp.table.changed = lambda: None
         for forwarder in self._inward.values():

@@ -88,6 +88,14 @@ class HostTakeover:
             self._set_forwarding(True)
         self._changed.set()  # only an audit can tell whether the kernel is still needed
 
+    async def hold_vxlan_port(self, port: int) -> None:
+        """Have a hidden VXLAN device hold the overlays' UDP port, or none if ``port`` is 0."""
+        kernel = self._kernel
+        try:
+            await kernel.keeper.run_request(HostRequestHandlers.hold_vxlan_port, kernel.network, port)
+        except KeeperError as error:  # the kernel lacks VXLAN, or a real program has the port
+            self._log.tell(f"overlays work, but ss does not show their port {port}/udp: {error}")
+
     def _set_forwarding(self, is_forwarding: bool) -> None:
         with self._reporting_errors():
             if is_forwarding != self.router.is_forwarding:

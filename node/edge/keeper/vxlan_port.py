@@ -1,0 +1,63 @@
+"""Holds the port of the overlays in the network namespace of `--network host`, as Docker does.
+
+Docker's VXLAN devices lie in the namespaces of their networks, but their socket belongs to the host. So `ss`
+shows the port, `ip link` shows no device, and a user's own VXLAN devices share the socket.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator
+
+from shoal.linux import syscalls
+
+from .interfaces import run_ip_batch
+
+DEVICE = "holder"
+UNUSED_VNI = 16_777_214
+"""No other device at the port can have this VNI. Docker counts up from 4096."""
+
+
+class VxlanPortHolder:
+    """A VXLAN device that carries nothing, in a namespace of its own.
+
+    Its socket lies in the namespace that is current during `hold`.
+    """
+
+    def __init__(self) -> None:
+        self._port = 0
+        with _returning_to_current_namespace():
+            syscalls.unshare(syscalls.CLONE_NEWNET)
+            self._namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
+
+    def hold(self, port: int) -> None:
+        """Hold this UDP port instead of the previous port, or none if it is 0. Raises OSError."""
+        if port == self._port:
+            return
+        if self._port:
+            self._run_beside_device(f"link delete {DEVICE}")
+            self._port = 0
+        if port:
+            hidden = f"/proc/{os.getpid()}/fd/{self._namespace}"
+            run_ip_batch([f"link add {DEVICE} netns {hidden} type vxlan id {UNUSED_VNI} dstport {port}"])
+            self._port = port
+            self._run_beside_device(f"link set {DEVICE} up")
+
+    def _run_beside_device(self, command: str) -> None:
+        with _returning_to_current_namespace():
+            syscalls.setns(self._namespace, syscalls.CLONE_NEWNET)
+            run_ip_batch([command])
+
+    def close(self) -> None:
+        """Let the kernel destroy the device with its namespace."""
+        os.close(self._namespace)
+
+
+@contextlib.contextmanager
+def _returning_to_current_namespace() -> Iterator[None]:
+    with open("/proc/self/ns/net", "rb") as current:
+        try:
+            yield
+        finally:
+            syscalls.setns(current.fileno(), syscalls.CLONE_NEWNET)
