@@ -27,6 +27,7 @@ from hypothesis import HealthCheck, given, settings, strategies
 
 from shoal.cluster.live.versions import read_program_version
 from shoal.guest.kernel.build import find_or_build_kernel
+from shoal.guest.kernel.source import KernelSource
 from shoal.guest.progress import Progress
 from shoal.linux.crun import PERMITTED
 from shoal.node.edge.keeper import user_ids
@@ -172,15 +173,20 @@ def fuse() -> None:
         pytest.skip(f"{error}; or {NEEDS_ROOT}")
 
 
-@pytest.fixture
-def guest_kernel(crun: str) -> None:
+def build_guest_kernel(source: KernelSource | None = None) -> None:
     """Build the guest kernel unless it is cached. A command under test may not download its source."""
     # The build can take longer than a test may, so the timer of pytest-timeout stops during the build.
     remaining_s, _ = signal.setitimer(signal.ITIMER_REAL, 0)
     try:
-        find_or_build_kernel(Progress(), downloads=True)
+        find_or_build_kernel(Progress(), downloads=True, source=source)
     finally:
         signal.setitimer(signal.ITIMER_REAL, remaining_s)
+
+
+@pytest.fixture
+def guest_kernel(crun: str) -> None:
+    """Provide the guest kernel from its usual source."""
+    build_guest_kernel()
 
 
 @pytest.fixture(scope="session")

@@ -12,12 +12,13 @@ import pytest
 
 from shoal.guest.choice import load_scenario_and_choose_engine
 from shoal.guest.experiment import Experiment
-from shoal.guest.kernel.build import CACHE, find_or_build_kernel
+from shoal.guest.kernel.build import CACHE
 from shoal.guest.kernel.source import DISTRIBUTION, VARIABLE, KernelSource
 from shoal.guest.modes import JailMethod
 from shoal.guest.progress import Progress
 from tests.shoal.guest.processes import command_of, descendants, until
 from tests.shoal.guest.scenarios import SMALL
+from tests.support.session import build_guest_kernel
 from tests.tools.machines import on
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
@@ -96,7 +97,7 @@ def test_a_run_without_a_jail_says_so_and_replays_with_one(sh, monkeypatch):
 
 @pytest.mark.parametrize("source", ["", DISTRIBUTION])
 def test_a_run_repeats_only_with_a_kernel_from_the_same_source(sh, source):
-    find_or_build_kernel(Progress(), downloads=True, source=KernelSource(source))
+    build_guest_kernel(KernelSource(source))
     (sh.folder / "it.yaml").write_text(SMALL + "timeline: [{at: 1s, do: clock-skew, offset: 1h, for: 1s}]")
     first_guest, second_guest = (
         sh.sim("it.yaml --seed 1", 0, f"{VARIABLE}={source}")["guest"] for _ in range(2)
