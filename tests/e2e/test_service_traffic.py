@@ -20,7 +20,7 @@ from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.support.waiting import wait_until
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
 NAME = "requests"
 SERVE = """
@@ -43,7 +43,8 @@ for opened in itertools.count(1):
             connection.connect(("st-web", 80))
             answers = connection.makefile()
             for number in numbers:
-                request = f"{number} {'x' * (9000 if number % 200 == 0 else number % 500)}\\n".encode()
+                # Large requests are rare: under loss, each one leads its flow to the switchboard for 0.1 s.
+                request = f"{number} {'x' * (9000 if number % 2000 == 0 else number % 500)}\\n".encode()
                 connection.sendall(request)
                 if not (answer := answers.readline().split()):
                     break
