@@ -15,6 +15,8 @@ from typing import Any
 
 from shoal.linux import syscalls
 
+from .netns_switch import inside_netns
+
 PLACE = "/dev/shm"  # noqa: S108 - the keeper has mounted it for itself alone
 """The keeper's private tmpfs: its paths are short, and it disappears with the keeper."""
 SHARED = f"{PLACE}/shared"
@@ -207,12 +209,8 @@ def complete_oci_config(config: str, network: str, place: str) -> None:
 
 @contextlib.contextmanager
 def _inside_network(network: str) -> Iterator[None]:
-    with open("/proc/thread-self/ns/net", "rb") as own, open(network, "rb") as wanted:
-        syscalls.setns(wanted.fileno(), syscalls.CLONE_NEWNET)
-        try:
-            yield
-        finally:
-            syscalls.setns(own.fileno(), syscalls.CLONE_NEWNET)
+    with open(network, "rb") as namespace, inside_netns(namespace.fileno()):
+        yield
 
 
 def _apply_network_sysctls(sysctls: dict[str, str], network: str) -> None:

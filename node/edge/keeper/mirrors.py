@@ -14,12 +14,12 @@ from collections.abc import Callable
 from ipaddress import IPv4Interface
 from typing import NotRequired, TypedDict
 
-from shoal.linux import syscalls
 from shoal.linux.links import set_link_up
 
 from ...model.host_marks import UPLINK_PREFIX
 from . import interfaces as devices
 from . import offloads
+from .netns_switch import inside_netns
 
 TABLE = 100
 """The routing table that is asked before the main one."""
@@ -130,14 +130,9 @@ class HostNetworkDeviceMirror:
         for name in ends:
             offloads.disable_unsupported_offloads(name)
             set_link_up(name)
-        here = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
-        try:
-            syscalls.setns(self._home, syscalls.CLONE_NEWNET)
+        with inside_netns(self._home):
             for outer, _ in ends.values():
                 set_link_up(outer)
-        finally:
-            syscalls.setns(here, syscalls.CLONE_NEWNET)
-            os.close(here)
 
     def _veth_type(self, device: NetworkDeviceSpec) -> str:
         if device["name"] not in self.uplinks:

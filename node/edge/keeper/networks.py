@@ -18,13 +18,13 @@ import struct
 from dataclasses import dataclass, field
 from typing import NotRequired, TypedDict
 
-from shoal.linux import syscalls
 from shoal.linux.links import set_link_up
 
 from ...model.host_marks import DNS_TABLE
 from . import interfaces as devices
 from . import offloads
 from .mirrors import HostNetworkDeviceMirror, NetworkDeviceSpec
+from .netns_switch import create_netns, inside_netns
 from .nftables import NftCommandRunner
 from .vxlan_port import VxlanPortHolder
 
@@ -130,13 +130,9 @@ class NetworkNamespaceManager:
         except OSError:
             self._filter = None  # without DNAT, the name server binds port 53 itself
 
-    @contextlib.contextmanager
-    def enter_namespace(self, network: ContainerNetworkNamespace):  # type: ignore[no-untyped-def]
-        syscalls.setns(network.namespace, syscalls.CLONE_NEWNET)
-        try:
-            yield
-        finally:
-            syscalls.setns(self.home, syscalls.CLONE_NEWNET)
+    def enter_namespace(self, network: ContainerNetworkNamespace) -> contextlib.AbstractContextManager[None]:
+        """Run a block in a container's network namespace."""
+        return inside_netns(network.namespace)
 
     def exists(self, name: str) -> bool:
         """Whether a network namespace with this name has been created."""
@@ -147,14 +143,11 @@ class NetworkNamespaceManager:
 
         Returns the file descriptors of a UDP and a TCP socket in it, for the container's DNS server.
         """
-        syscalls.unshare(syscalls.CLONE_NEWNET)
-        try:
-            self.by_name[name] = ContainerNetworkNamespace(os.open("/proc/self/ns/net", os.O_RDONLY))
+        self.by_name[name] = ContainerNetworkNamespace(create_netns())
+        with self.enter_namespace(self.by_name[name]):
             set_link_up("lo")
             devices.write_sysctls({**SETTINGS, "ipv4/ping_group_range": f"0 {self._last_group}"})
             return self._open_dns_sockets()
-        finally:
-            syscalls.setns(self.home, syscalls.CLONE_NEWNET)
 
     def _open_dns_sockets(self) -> list[int]:
         number = 53 if self._filter is None else 0

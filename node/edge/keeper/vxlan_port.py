@@ -6,13 +6,10 @@ shows the port, `ip link` shows no device, and a user's own VXLAN devices share 
 
 from __future__ import annotations
 
-import contextlib
 import os
-from collections.abc import Iterator
-
-from shoal.linux import syscalls
 
 from .interfaces import run_ip_batch
+from .netns_switch import create_netns, inside_netns
 
 DEVICE = "holder"
 UNUSED_VNI = 16_777_214
@@ -27,9 +24,7 @@ class VxlanPortHolder:
 
     def __init__(self) -> None:
         self._port = 0
-        with _returning_to_current_namespace():
-            syscalls.unshare(syscalls.CLONE_NEWNET)
-            self._namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
+        self._namespace = create_netns()
 
     def hold(self, port: int) -> None:
         """Hold this UDP port instead of the previous port, or none if it is 0. Raises OSError."""
@@ -45,19 +40,9 @@ class VxlanPortHolder:
             self._run_beside_device(f"link set {DEVICE} up")
 
     def _run_beside_device(self, command: str) -> None:
-        with _returning_to_current_namespace():
-            syscalls.setns(self._namespace, syscalls.CLONE_NEWNET)
+        with inside_netns(self._namespace):
             run_ip_batch([command])
 
     def close(self) -> None:
         """Let the kernel destroy the device with its namespace."""
         os.close(self._namespace)
-
-
-@contextlib.contextmanager
-def _returning_to_current_namespace() -> Iterator[None]:
-    with open("/proc/self/ns/net", "rb") as current:
-        try:
-            yield
-        finally:
-            syscalls.setns(current.fileno(), syscalls.CLONE_NEWNET)
