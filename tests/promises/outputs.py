@@ -180,6 +180,7 @@ def live(promised):
             return text if all(f"shoal_{name}{{" in text for name in ("tasks", "drops_total")) else ""
 
         yield from under(("metrics",), metrics(until(scraped, "metrics of tasks and drops")))
+        until(lambda: json.loads(shoal("status --json"))["services"][0]["nodes"], "the service's task runs")
         yield from output("status")
         yield from lines("events")
         Path("empty.yaml").write_text("title: t\nnodes: 2\ntimeline: [{at: 0s, do: heal}]")

@@ -13,7 +13,7 @@ import pytest
 import shoal.judge
 from shoal.judge.isolation.anomalies import Anomaly
 from shoal.scenario.results.workload_result import AnomalyResult
-from tests.promises.baseline import BASELINE, broken, read, write
+from tests.promises.baseline import BASELINE, broken, read, renew, write
 from tests.promises.returned import returned
 from tests.promises.surface import TAUGHT
 
@@ -21,10 +21,11 @@ ROOT = Path(__file__).parents[2]
 
 
 def changes(checkout, part, folder):
-    command = [sys.executable, "-m", "tests.promises.baseline", checkout, folder / "now.yaml", part]
+    file = folder / f"{part}.yaml"
+    command = [sys.executable, "-m", "tests.promises.baseline", checkout, file, part]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    return list(broken(read(BASELINE)[part], read(folder / "now.yaml")[part]))
+    return list(broken(read(BASELINE)[part], read(file)[part]))
 
 
 @pytest.mark.slow
@@ -90,6 +91,15 @@ def test_what_counts_as_a_break(tmp_path):
         "up / --c / = 1 is gone",
         "up / --d / is required now",
     ]
+
+
+def test_a_release_can_add_promises_but_not_drop_any(tmp_path):
+    file = tmp_path / "surface.yaml"
+    renew(file, {"up": {"--a": {}}})
+    renew(file, {"up": {"--a": {}, "--b": {}}})
+    with pytest.raises(SystemExit, match="up / --a is gone"):
+        renew(file, {"up": {"--b": {}}})
+    assert read(file) == {"up": {"--a": {}, "--b": {}}}
 
 
 @pytest.mark.slow
