@@ -20,6 +20,12 @@ admin() {{ docker run --rm {ADMIN} host "$@"; }}
 listen() {{ docker run --rm --network host host timeout {TIMEOUT_S:.0f} tcpdump -ntc 6 -i "$@"; }}
 """
 TALK = "while echo word; do sleep 0.1; done | nc"
+TAKE_PORT = """
+import socket, time
+with socket.socket(type=socket.SOCK_DGRAM) as rival:
+    rival.bind(("", 7790))
+    time.sleep(999)
+"""
 SET_UP = f"""
 docker network create -d overlay --attachable --subnet 10.77.0.0/24 over
 on node-2 run -d --name far --network over --ip 10.77.0.20 alpine sleep 999
@@ -163,3 +169,9 @@ def test_the_open_port_follows_the_swarm(shell):
     """This test comes last, because it ends the swarm."""
     shell("admin true; docker swarm leave --force; soon eval '! admin ss -Huln | grep :4789'")
     shell("docker swarm init --data-path-port 7789; soon eval 'admin ss -Huln | grep 0.0.0.0:7789'")
+
+    shell(f"docker swarm leave --force; docker run -d --name watcher {ADMIN} host sleep 999")
+    shell(f"docker run -d --name rival --network host python python -c '{TAKE_PORT}'")
+    shell("soon eval 'admin ss -Huln | grep :7790'; docker swarm init --data-path-port 7790")
+    shell("soon eval 'docker logs watcher 2>&1 | grep 7790/udp'")
+    shell("docker rm -f rival; soon eval 'admin ss -Huln | grep 0.0.0.0:7790'")

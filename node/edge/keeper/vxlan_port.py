@@ -28,15 +28,14 @@ class VxlanPortHolder:
 
     def hold(self, port: int) -> None:
         """Hold this UDP port instead of the previous port, or none if it is 0. Raises OSError."""
-        if port == self._port:
-            return
-        if self._port:
+        if self._port and self._port != port:
             self._run_beside_device(f"link delete {DEVICE}")
             self._port = 0
-        if port:
+        if port and not self._port:
             hidden = f"/proc/{os.getpid()}/fd/{self._namespace}"
             run_ip_batch([f"link add {DEVICE} netns {hidden} type vxlan id {UNUSED_VNI} dstport {port}"])
             self._port = port
+        if port:  # also for an old device, which has stayed down if a program had the port
             self._run_beside_device(f"link set {DEVICE} up")
 
     def _run_beside_device(self, command: str) -> None:

@@ -56,7 +56,8 @@ class HostNetworkPortSynchronizer:
         """The data path port, and the socket that holds it."""
         self._hold_with_device: HoldWithDevice | None = None
         self._device_port: int | None = None
-        """The port that the device was last asked to hold."""
+        """The port that the device was last asked to hold; None if it must be asked again."""
+        self._is_tunnel_port_bound = False
         self._changed = asyncio.Event()
         """Set when a simulated program or docker-proxy opens or closes a port."""
         host.stack.tcp.table.changed = self._changed.set
@@ -68,7 +69,9 @@ class HostNetworkPortSynchronizer:
             with contextlib.suppress(OSError):  # the keeper has ended: the containers end, too
                 await self._reserve_vxlan_port()
                 await self._forward_to_stub_programs()
-                await self._expose_real_program_ports()
+                listening = await self._listening()
+                self._notice_freed_vxlan_port(listening)
+                self._expose_real_program_ports(listening)
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._changed.wait(), LOOK_S)
 
@@ -122,11 +125,18 @@ class HostNetworkPortSynchronizer:
             self._inward[port] = TcpForwarder(lambda called: self._host.connect_tcp(*called))
             self._inward[port].serve([listener])
 
-    async def _expose_real_program_ports(self) -> None:
+    def _notice_freed_vxlan_port(self, listening: list[ListeningPort]) -> None:
+        """Have the device try again once a real program has given up the VXLAN port."""
+        is_bound = any(
+            protocol == "udp" and port == self._host.tunnel_port for protocol, _, port in listening
+        )
+        if self._is_tunnel_port_bound and not is_bound:
+            self._device_port = None
+        self._is_tunnel_port_bound = is_bound
+
+    def _expose_real_program_ports(self, listening: list[ListeningPort]) -> None:
         served = {
-            endpoint
-            for endpoint in await self._listening()
-            if endpoint[0] != "tcp" or endpoint[2] not in self._inward
+            endpoint for endpoint in listening if endpoint[0] != "tcp" or endpoint[2] not in self._inward
         }
         served = {
             endpoint for endpoint in served if (endpoint[0], endpoint[2]) != ("udp", self._host.tunnel_port)
