@@ -23,7 +23,6 @@ def show_macvlan(tour: Tour) -> None:
         ),
         "node-N $ docker run -d --name shelf-N --network floor alpine sleep 600",
         f"node-1 $ docker exec shelf-1 ping -c 1 {PLACES[1][1]}",
-        tour.format_shoal_command(f"tables node-2 lan.{VLAN}"),
     )
     macs = []
     for number, (node, first) in enumerate(PLACES, 1):
@@ -46,6 +45,7 @@ def show_macvlan(tour: Tour) -> None:
     )
     tour.print_output(text, PING_SUMMARY)
     tour.report_check_result("containers on two hosts reach each other in VLAN 10", code == 0)
+    tour.print_command(tour.format_shoal_command(f"tables node-2 lan.{VLAN}"))
     (segment,) = call_node(
         tour.cluster.node_by_name("node-2"), lambda client: client.forwarding_tables(f"lan.{VLAN}")
     )

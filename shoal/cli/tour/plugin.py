@@ -47,6 +47,7 @@ def show_network_plugin(tour: Tour) -> None:
         tour.report_check_result(
             "a container on another host reads a page over this network", "10.200." in page
         )
+        tour.print_command("node-1 $ docker exec shopkeeper ip addr show ex0")
         _, shown = engine.exec_in_container(server, ["ip", "addr", "show", "ex0"])
         tour.print_output(shown, "link/ether|inet ")
         tour.report_check_result(

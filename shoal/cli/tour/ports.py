@@ -21,8 +21,6 @@ def show_published_port(tour: Tour) -> None:
         "A published port is open on your own machine, too",
         f"node-1 $ docker run -d --name site -p {PORT}:80 nginx",
         f"$ curl {host.underlay_address}:{PORT}",
-        f"node-2 $ docker run --rm alpine ping -c 1 {lan}",
-        f"node-2 $ docker run --rm alpine wget -qO- http://{lan}:{PORT}",
     )
     engine = tour.engine_client("node-1")
     identity = engine.create_container("nginx", [], network="bridge", name="site", ports={PORT: 80})
@@ -35,10 +33,13 @@ def show_published_port(tour: Tour) -> None:
     tour.report_check_result("your machine reads a page from a container", "Server name" in page)
     shown = engine.request_json("GET", f"/containers/{identity}/json")["NetworkSettings"]["Ports"]["80/tcp"]
     tour.report_check_result("docker inspect shows the port", shown[0]["HostPort"] == str(PORT))
+    tour.print_command(f"node-2 $ docker run --rm alpine ping -c 1 {lan}")
     _, text = tour.retry_until_success(
         lambda: tour.engine_client("node-2").run_container("alpine", ["ping", "-c", "1", lan])
     )
     tour.print_output(text, "ttl=")
+    tour.report_check_result("a container reaches other hosts; its own host is the router", "ttl=63" in text)
+    tour.print_command(f"node-2 $ docker run --rm alpine wget -qO- http://{lan}:{PORT}")
     _, seen = tour.retry_until_success(
         lambda: tour.engine_client("node-2").run_container("alpine", ["wget", "-qO-", f"http://{lan}:{PORT}"])
     )
@@ -48,7 +49,6 @@ def show_published_port(tour: Tour) -> None:
         "the server sees the address of the other host, not of its container",
         f"Client address: {other}:" in seen,
     )
-    tour.report_check_result("a container reaches other hosts; its own host is the router", "ttl=63" in text)
 
 
 def fetch_body_or_error_text(url: str) -> str:

@@ -37,7 +37,7 @@ def _reload_cluster(tour: Tour) -> Cluster:
 
 def show_host_info(tour: Tour) -> None:
     """Show a host's engine version, network drivers, swarm state and networks."""
-    tour.print_title("What a host offers", "node-1 $ docker info", "node-1 $ docker network ls")
+    tour.print_title("What a host offers", "node-1 $ docker info")
     info = tour.engine_client("node-1").request_json("GET", "/info")
     drivers = info["Plugins"]["Network"]
     tour.print_detail(f"{info['Name']}: engine {info['ServerVersion']}, network drivers {', '.join(drivers)}")
@@ -45,17 +45,18 @@ def show_host_info(tour: Tour) -> None:
     tour.print_output(
         f"swarm {swarm['LocalNodeState']}, {swarm['Nodes']} hosts, {swarm['Managers']} managers"
     )
-    for network in sorted(
-        tour.engine_client("node-1").request_json("GET", "/networks"), key=lambda network: network["Name"]
-    ):
-        tour.print_detail(
-            f"{network['Id'][:12]}   {network['Name']:<16} {network['Driver']:<8} {network['Scope']}"
-        )
     tour.report_check_result(
-        "the drivers are bridge, host, macvlan, null and overlay",
-        {"bridge", "host", "macvlan", "null", "overlay"} <= set(drivers),
+        "the drivers are bridge, host, ipvlan, macvlan, null and overlay",
+        {"bridge", "host", "ipvlan", "macvlan", "null", "overlay"} <= set(drivers),
     )
     tour.report_check_result("three hosts form the swarm", swarm["Nodes"] == 3)
+    tour.print_command("node-1 $ docker network ls")
+    networks = tour.engine_client("node-1").request_json("GET", "/networks")
+    rows = [
+        f"{network['Id'][:12]}   {network['Name']:<16} {network['Driver']:<8} {network['Scope']}"
+        for network in sorted(networks, key=lambda network: network["Name"])
+    ]
+    tour.print_output("\n".join(rows), "overlay")
 
 
 def show_real_programs(tour: Tour) -> None:
@@ -149,7 +150,6 @@ def show_bridges(tour: Tour) -> None:
         "node-2 $ docker run -d --name one --network mine alpine sleep 600",
         "node-2 $ docker run -d --name plain alpine sleep 600",
         "node-2 $ docker run --rm --network mine alpine ping -c 1 one",
-        "node-2 $ docker run --rm alpine ping -c 1 plain",
     )
     engine = tour.engine_client("node-2")
     engine.request_json("POST", "/networks/create", {"Name": "mine"})
@@ -161,6 +161,7 @@ def show_bridges(tour: Tour) -> None:
     )
     tour.print_output(text, "^PING")
     tour.report_check_result("the name resolves on your own bridge", code == 0)
+    tour.print_command("node-2 $ docker run --rm alpine ping -c 1 plain")
     code, text = engine.run_container("alpine", ["ping", "-c", "1", "plain"])
     tour.print_output(text)
     tour.report_check_result("the name does not resolve on the default bridge, as expected", code != 0)
@@ -171,19 +172,16 @@ def show_bridges(tour: Tour) -> None:
 
 def show_host_and_none_networks(tour: Tour) -> None:
     """Show the interfaces of a container with `--network host`, and of one with `--network none`."""
-    tour.print_title(
-        "The host and none networks",
-        "node-1 $ docker run --rm --network host alpine ip addr",
-        "node-1 $ docker run --rm --network none alpine ip addr",
-    )
+    tour.print_title("The host and none networks", "node-1 $ docker run --rm --network host alpine ip addr")
     engine = tour.engine_client("node-1")
     _, of_host = engine.run_container("alpine", ["ip", "addr"], network="host")
     tour.print_output(of_host, "inet .* (eth0|docker0)")
-    _, of_none = engine.run_container("alpine", ["ip", "addr"], network="none")
     tour.report_check_result(
         "a container on the host network has the addresses of the host",
         "192.168.65." in of_host and "172.17.0.1" in of_host,
     )
+    tour.print_command("node-1 $ docker run --rm --network none alpine ip addr")
+    _, of_none = engine.run_container("alpine", ["ip", "addr"], network="none")
     tour.print_output(of_none, "inet ")
     tour.report_check_result(
         "a container on the none network has only a loopback interface",
@@ -229,6 +227,7 @@ def show_partition(tour: Tour) -> None:
     tour.print_title(
         "A partition between two hosts. It ends by itself",
         tour.format_shoal_command(f"chaos partition node-1 node-3 --for {PARTITION_S:g}s"),
+        "node-3 $ docker exec web-3 ping -c 1 -W 1 web-1",
     )
     cluster = _reload_cluster(tour)
     engine, ping = tour.engine_client("node-3"), ["ping", "-c", "1", "-W", "1"]
@@ -311,6 +310,7 @@ def show_host_crash(tour: Tour) -> None:
     tour.report_check_result(
         "the container with --restart always runs again", took is not None, f"after {took or 0:.1f} s"
     )
+    tour.print_command("node-3 $ docker ps -a")
     states = tour.engine_client("node-3").request_json("GET", "/containers/json", timeout_s=None, all=1)
     for container in states:
         tour.print_output(f"{container['Names'][0][1:]:<8} {container['Status']}")
