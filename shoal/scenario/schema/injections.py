@@ -134,7 +134,8 @@ def _refuse_gossip_port(step: FaultStep) -> None:
     if GOSSIP_PORT in step.ports and not cuts_control_too and not is_of_containers:
         raise InvalidParameter(
             f"hosts do not gossip on port {GOSSIP_PORT} here, they learn of each other's containers from "
-            "the store: use the fault `watch` to stop that, or a partition of the plane `control`"
+            "the store: use the fault `watch` to stop that, a partition of the plane `control`, "
+            "or a firewall rule for that port on the host"
         )
 
 
