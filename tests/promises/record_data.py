@@ -90,7 +90,7 @@ class Release:
 
     def write(self, name: str, value) -> None:
         text = value if isinstance(value, str) else json.dumps(value, indent=1)
-        for path in (str(self.place), str(self.checkout)):
+        for path in (str(self.place), str(self.checkout), sys.prefix):
             text = text.replace(path, PLACE)
         (self.out / name).parent.mkdir(parents=True, exist_ok=True)
         (self.out / name).write_text(text)

@@ -19,14 +19,16 @@ SCENARIOS = SAVED.with_name("scenarios-0.5.0")
 KINDS = {
     "stays-broken", "stale-address", "gives-up", "dead-connection", "start-order", "lasting-damage", "crash",
     "unsafe-retry", "false-success", "wrong-reply", "lost-job", "no-timeout", "retry-storm", "hidden-exit",
-    "stale-connection", "idle-connection", "dropped-at-shutdown", "no-restart-policy",
+    "stale-connection", "idle-connection", "dropped-at-shutdown", "no-restart-policy", "half-done",
+    "repeated-job",
 }  # fmt: skip
 EXPERIMENTS = {
     "lose reply to {call}", "kill", "new address", "hold reply to {call}", "answer 503 to {call}",
     "lose each {call}", "reply after the timeout", "restart while nobody calls", "repeated restart",
     "kill during a job", "stop during a job", "stop during a request", "long outage",
     "away while callers start", "lose host", "kill one replica", "reset connections", "freeze", "slow",
-    "drop everything", "lose replies", "drop idle connections",
+    "drop everything", "lose replies", "drop idle connections", "leave a new connection unanswered",
+    "kill the worker after {call}", "lose {call} once", "cut off reply to {call}", "silently lose {call}",
 }  # fmt: skip
 
 
