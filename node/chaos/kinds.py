@@ -57,6 +57,10 @@ class Kind(ABC):
     def describe(self) -> str:
         """Describe the fault for users, without its scope and duration."""
 
+    def description_suffix(self) -> str:
+        """Return the words that follow the scope in a description, such as ", refused at once"."""
+        return ""
+
     @property
     @abstractmethod
     def breaks_connections(self) -> bool:
@@ -80,9 +84,31 @@ class Kind(ABC):
         """Whether it reads ``TrafficAttributes.tracked``."""
         return False
 
+    @property
+    def ordered_delay_s(self) -> float:
+        """The longest delay of a fault that varies its delay but promises to keep packets in order; else 0.
+
+        The simulator's own random latencies then keep the order, too.
+        """
+        return 0.0
+
+    def next_blocking_time(self, start: float, now: float) -> float:
+        """Return when a fault that began at ``start`` next cuts all connections; inf if never.
+
+        The time is ``now`` during a cut. Random loss is no cut, even at a rate of 100 %.
+        """
+        return math.inf
+
     def stops_all_traffic(self, start: float, now: float) -> bool:
         """Return whether nothing passes a fault that began at ``start``, so that hosts give up their peer."""
-        return False
+        return self.next_blocking_time(start, now) <= now
+
+    @property
+    def is_steady_cut(self) -> bool:
+        """Whether it cuts all connections from its start to its end."""
+        return (
+            self.next_blocking_time(start=0, now=0) == 0 and self.next_change_time(start=0, now=0) == math.inf
+        )
 
     def next_change_time(self, start: float, now: float) -> float:
         """Return when a fault that began at ``start`` next switches itself on or off; inf if never."""

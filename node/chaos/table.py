@@ -20,8 +20,7 @@ from .connections import ConnectionTracker
 from .effects import DELIVER, CombinedFaultEffect
 from .faults import Direction, Fault, FaultInjectionRequest, Scope, TrafficAttributes
 from .impairments.agent import ClockSkew
-from .impairments.partition import Partition
-from .kinds import BETWEEN_NODES, Flows, Plane
+from .kinds import BETWEEN_NODES, Plane
 from .runs import TreatedParts, apply_faults_to_packet, apply_faults_to_super_frame
 
 FAULTS_MAX = 64
@@ -261,9 +260,9 @@ class FaultTable:
         self._remove_expired_faults(now)
         cuts = []
         for active in self._active.values():
-            kind = active.fault.kind
-            if isinstance(kind, Partition) and kind.flows is Flows.ALL and plane in active.fault.scope.planes:
-                cuts.append((kind.next_blocking_time(active.fault.start, now), active))
+            cut_at = active.fault.kind.next_blocking_time(active.fault.start, now)
+            if cut_at < math.inf and plane in active.fault.scope.planes:
+                cuts.append((cut_at, active))
         return min(cuts, key=lambda cut: cut[0], default=(math.inf, None))
 
     def next_fault_change_time(self, now: float) -> float:

@@ -19,7 +19,6 @@ from contextvars import Context, copy_context
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.table import FaultTable
 from shoal.node.config import CABLE_PORT, DATA_PORT
 from shoal.node.interfaces import Channel, Clock, ControlRpcHandler, NodeUnreachable
@@ -85,8 +84,8 @@ class DatagramOrderPreserver:
 
         def on_faults_changed() -> None:
             for seen in faults.list_active_faults(self._clock.now()):
-                if isinstance(kind := seen.fault.kind, Delay) and kind.jitter_s:
-                    last_leaves = seen.fault.end + kind.delay_s + kind.jitter_s
+                if delay_s := seen.fault.kind.ordered_delay_s:
+                    last_leaves = seen.fault.end + delay_s
                     self._in_order_until = max(self._in_order_until, last_leaves)
 
         faults.listeners.append(on_faults_changed)

@@ -8,8 +8,7 @@ from typing import Any, Literal
 
 from msgspec import structs
 
-from shoal.node.chaos.impairments.partition import Partition
-from shoal.node.chaos.kinds import Flows, Plane
+from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.datapath.drops import DropReason
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
@@ -175,7 +174,7 @@ def _drop_counts(overview: Overview) -> Counter[tuple[str, str]]:
 
 def _fault_json(node: str, seen: ActiveFault, now: float) -> dict[str, Any]:
     kind, scope = seen.fault.kind, seen.fault.scope
-    cuts = isinstance(kind, Partition) and kind.flows is Flows.ALL and not kind.period_s
+    cuts = kind.is_steady_cut
     return {
         "id": seen.fault.id,
         "node": node,

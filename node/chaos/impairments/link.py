@@ -43,6 +43,10 @@ class Delay(PacketFault):
         jitter = f" +/- {span(self.jitter_s)}" if self.jitter_s else ""
         return f"traffic is delayed by {span(self.delay_s)}{jitter}"
 
+    @property
+    def ordered_delay_s(self) -> float:
+        return self.delay_s + self.jitter_s if self.jitter_s else 0.0
+
     def apply(self, effect: CombinedFaultEffect, packet: Packet) -> CombinedFaultEffect:
         now, wait = packet.now, self.delay_s
         if self.jitter_s:

@@ -65,7 +65,7 @@ class Partition(PacketFault):
     def apply(self, effect: CombinedFaultEffect, packet: Packet) -> CombinedFaultEffect:
         if packet.traffic.is_error and self.rejects:
             return effect
-        is_cutting = self.next_blocking_time(packet.active.fault.start, packet.now) <= packet.now
+        is_cutting = self._next_cutting_time(packet.active.fault.start, packet.now) <= packet.now
         if is_cutting and self._cuts_connection(packet):
             return replace(effect, mode=self.mode, resets_receiver=self.flows is not Flows.ALL)
         return effect
@@ -85,13 +85,13 @@ class Partition(PacketFault):
         is_spared = tracked.is_reply and active.fault.scope.direction is not Direction.BOTH
         return tracked.after_fault >= active.number and not is_spared
 
-    def stops_all_traffic(self, start: float, now: float) -> bool:
-        return self.flows is Flows.ALL and self.next_blocking_time(start, now) <= now
+    def next_blocking_time(self, start: float, now: float) -> float:
+        return self._next_cutting_time(start, now) if self.flows is Flows.ALL else math.inf
 
     def next_change_time(self, start: float, now: float) -> float:
         return _next_period_start(start, now, self.period_s) if self.period_s else math.inf
 
-    def next_blocking_time(self, start: float, now: float) -> float:
+    def _next_cutting_time(self, start: float, now: float) -> float:
         """Return when a partition that began at ``start`` next blocks traffic; ``now`` if it does already."""
         if not self.period_s or (now - start) % (2 * self.period_s) < self.period_s:
             return now

@@ -10,8 +10,6 @@ from dataclasses import dataclass
 
 from shoal.kvstore.store import PrefixSnapshot
 from shoal.node.chaos.faults import Direction
-from shoal.node.chaos.impairments.partition import Partition
-from shoal.node.chaos.kinds import Flows
 from shoal.node.chaos.table import ActiveFault as FaultListed
 from shoal.node.config import NodeConfig
 from shoal.node.drivers.bridge import MODE_OPTIONS
@@ -290,7 +288,7 @@ def node_snapshot(
 def fault_snapshot(node: str, listed: FaultListed) -> FaultSnapshot:
     """Convert a fault that is active on a node into the snapshot that invariants check."""
     kind, scope = listed.fault.kind, listed.fault.scope
-    is_whole = isinstance(kind, Partition) and kind.flows is Flows.ALL and not kind.period_s
+    is_whole = kind.is_steady_cut
     return FaultSnapshot(
         node=node,
         id=listed.fault.id,

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from shoal.node.chaos.faults import Direction, Scope
-from shoal.node.chaos.impairments.partition import Partition
 from shoal.node.chaos.kinds import BETWEEN_NODES, Plane
 from shoal.node.chaos.table import ActiveFault
 from shoal.scenario.schema.fault_steps import BackendsKeptStep, FlowsKeptStep
@@ -42,7 +41,7 @@ def describe_active_fault(seen: ActiveFault, *, in_words: bool = False) -> str:
         _WITH_PEERS[scope.direction] + ",".join(scope.peers) if scope.peers else _describe_direction(scope)
     )
     what = _INTERNAL.get(scope.planes) or kind.describe() + peers + _describe_packet_filter(scope)
-    manner = kind.description_suffix() if isinstance(kind, Partition) else ""
+    manner = kind.description_suffix()
     planes, networks = ", ".join(scope.planes), ", ".join(scope.networks)
     if in_words:
         is_all = {*scope.planes} == {*BETWEEN_NODES} and not scope.selects_host_wide_port_or_esp
