@@ -23,7 +23,7 @@ TALK = "while echo word; do sleep 0.1; done | nc"
 TAKE_PORT = """
 import socket, time
 with socket.socket(type=socket.SOCK_DGRAM) as rival:
-    rival.bind(("", 7790))
+    rival.bind(("", 4789))
     time.sleep(999)
 """
 SET_UP = f"""
@@ -168,10 +168,12 @@ def test_a_trace_is_the_same_whether_or_not_the_kernel_forwards(shell):
 def test_the_open_port_follows_the_swarm(shell):
     """This test comes last, because it ends the swarm."""
     shell("admin true; docker swarm leave --force; soon eval '! admin ss -Huln | grep :4789'")
-    shell("docker swarm init --data-path-port 7789; soon eval 'admin ss -Huln | grep 0.0.0.0:7789'")
 
-    shell(f"docker swarm leave --force; docker run -d --name watcher {ADMIN} host sleep 999")
+    shell(f"docker run -d --name watcher {ADMIN} host sleep 999")
     shell(f"docker run -d --name rival --network host python python -c '{TAKE_PORT}'")
-    shell("soon eval 'admin ss -Huln | grep :7790'; docker swarm init --data-path-port 7790")
-    shell("soon eval 'docker logs watcher 2>&1 | grep 7790/udp'")
-    shell("docker rm -f rival; soon eval 'admin ss -Huln | grep 0.0.0.0:7790'")
+    shell("soon eval 'admin ss -Huln | grep :4789'; docker swarm init")
+    shell("soon eval 'docker logs watcher 2>&1 | grep 4789/udp'")
+    shell("docker rm -f rival; soon eval 'admin ss -Huln | grep 0.0.0.0:4789'")
+
+    shell("docker swarm leave --force; docker swarm init --data-path-port 7789")
+    shell("soon eval 'admin ss -Huln | grep 0.0.0.0:7789'")
