@@ -190,7 +190,7 @@ def test_layers_and_the_files_of_real_containers_open(place, layers):
 
 
 @pytest.mark.long
-def test_a_student_goes_on_and_gets_the_same_grade(place, namespaces, docker_cli):
+def test_a_student_goes_on_and_gets_the_same_grade(place, namespaces, docker_cli, guest_kernel):
     place.unpack(SECOND)
     before = place.json("grades/ada/grade.json")
     (table,) = rows(place)

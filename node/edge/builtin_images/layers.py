@@ -46,11 +46,13 @@ ETC = {
 UNUSED_DAYS_MAX = 90
 
 
-def build_folder_once(folder: Path, build: Callable[[Path], None]) -> Path:
+def build_folder_once(
+    folder: Path, build: Callable[[Path], None], on_wait: Callable[[], None] = lambda: None
+) -> Path:
     """Create a cached directory by calling ``build``, unless the directory already exists.
 
-    If several nodes need it at the same time, one builds it while the others wait. File system errors are
-    raised as Failed; other exceptions from ``build`` propagate.
+    If several nodes need it at the same time, one builds it while the others call ``on_wait`` and wait.
+    File system errors are raised as Failed; other exceptions from ``build`` propagate.
     """
     lock = folder.with_name(f"{folder.name}.lock")
     try:
@@ -59,7 +61,11 @@ def build_folder_once(folder: Path, build: Callable[[Path], None]) -> Path:
             return folder
         folder.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with lock.open("w") as file:
-            fcntl.flock(file, fcntl.LOCK_EX)
+            try:
+                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                on_wait()
+                fcntl.flock(file, fcntl.LOCK_EX)
             if not folder.is_dir():
                 delete_unused_cache_entries(folder.parent)
                 _build_atomically(folder, build)

@@ -114,7 +114,10 @@ def find_or_build_kernel(
         shutil.rmtree(work)
         progress.log("The guest kernel is built.")
 
-    build_folder_once(entry.folder, build)
+    def announce_wait() -> None:
+        progress.log("Another process is building the guest kernel, which takes minutes. Waiting for it.")
+
+    build_folder_once(entry.folder, build, announce_wait)
     return entry
 
 
