@@ -63,7 +63,7 @@ def test_advice_on_arm_needs_no_guest_kernel(command: str, advice: str, on_arm: 
     assert "--guest" not in said
 
 
-def test_a_lab_on_arm_advises_what_runs_a_lab(on_arm: Shell, jails: None) -> None:
+def test_a_lab_on_arm_advises_what_runs_a_lab(on_arm: Shell, jails: None, docker_cli: str) -> None:
     code, said = on_arm("""
         export SHOAL_HOME=$(mktemp -d); trap 'shoal down; rm -r $SHOAL_HOME' EXIT
         shoal lab start 2 --as student && cd lab-02-bridge
