@@ -4,10 +4,13 @@ import json
 import random
 import subprocess
 
+import msgspec
 import pytest
 
 from shoal.masking.known import KnownSecrets, UnknownSecret
 from shoal.masking.rules import Source
+from shoal.scenario.results.result import Result
+from shoal.trial.result import TryCommandResult
 from tests.promises import baseline
 from tests.shoal.masking.canaries import FORMS, PRINTS, UNSUSPICIOUS_FORMS, as_variables, generate, leaks
 
@@ -67,6 +70,16 @@ def test_no_password_garbles_a_promised_key_of_a_report():
     for key in keys:
         document = f'{{"{key}": 1}}'
         assert knowing({"DB_PASSWORD": key}).mask_json(document) == document, "add it to report_words.txt"
+
+
+@pytest.mark.parametrize("result", [Result, TryCommandResult])
+def test_no_password_garbles_a_key_that_is_not_yet_promised(result):
+    structs = msgspec.json.schema(result, schema_hook=lambda _: {"type": "object"})["$defs"]
+    printed_whole = structs.keys() - ({"Verdict", "Finding", "Harm"} if result is Result else set())
+    keys = {key for name in printed_whole for key in structs[name].get("properties", ())}
+    assert "title" in keys
+    garbled = [key for key in sorted(keys) if key not in knowing({"DB_PASSWORD": key}).mask_json(f'"{key}"')]
+    assert garbled == [], "add them to report_words.txt"
 
 
 def test_a_url_keeps_all_but_its_password():
