@@ -159,6 +159,7 @@ declared:
         --network: [repeats, value]
         --on: [repeats, value]
         --outside: [flag]
+        --partly: [flag]
         --peer: [repeats, value]
         --plane: [choice containers, repeats, value]
         --port: [repeats, value]
@@ -471,6 +472,7 @@ declared:
       --name: [$SHOAL_CLUSTER, = default, value]
     play:
       '#1': [required, value]
+      --accept: [repeats, value]
       --allow-local: [flag]
       --budget: [value]
       --json: [flag]
@@ -513,6 +515,7 @@ declared:
         --json: [flag]
     sim:
       '#1': [required, value]
+      --accept: [repeats, value]
       --budget: [value]
       --debug: [flag]
       --guest: [flag]
@@ -537,6 +540,9 @@ declared:
     status:
       --json: [flag]
       --name: [$SHOAL_CLUSTER, = default, value]
+    stop:
+      --all: [flag]
+      --name: [$SHOAL_CLUSTER, = default, value]
     tables:
       '#1': [required, value]
       '#2': ['= ', value]
@@ -551,6 +557,7 @@ declared:
       '#1': [repeats, value]
       --accept: [repeats, value]
       --budget: [= 1h, value]
+      --copies: [= 5, value]
       --fail-on: [= broken, choice broken, choice fails, choice hangs, choice warnings, value]
       --in: ['= ', value]
       --json: [flag]
@@ -1105,6 +1112,7 @@ declared:
                       .: [is array]
                       '[]': [is string]
                     outside: [= false, is boolean]
+                    partly: [= false, is boolean]
                     peers:
                       .: [is array]
                       '[]': [is string]
@@ -1544,6 +1552,8 @@ declared:
                     echo: [= "", is string]
                   clients: [is integer, is null]
                   commit: *id014
+                  consistency: [is null, is string]
+                  database: [is null, is string]
                   dequeue: *id014
                   enqueue: *id014
                   every: [is null, is string]
@@ -1563,7 +1573,9 @@ declared:
                   method: [choice DELETE, choice GET, choice HEAD, choice OPTIONS, choice PATCH, choice POST, choice PUT, is null]
                   model: &id015 [= "", 'choice ', choice cas-register, choice counter, choice list-append, choice lock, choice log, choice queue, choice register,
                     choice set, choice total-queue]
+                  password: [is null, is string]
                   pause: [is null, is string]
+                  port: [is integer, is null]
                   read: *id014
                   readers: [is integer, is null]
                   reads: [is null, is number]
@@ -1574,8 +1586,11 @@ declared:
                   status:
                     .: [is array, is integer, is null]
                     '[]': [is integer]
+                  system: [= "", 'choice ', choice consul, choice etcd, choice mariadb, choice mongodb, choice mysql, choice nats, choice postgres, choice redis,
+                    choice zookeeper]
                   timeout: [is null, is string]
                   to: [= "", is string]
+                  user: [is null, is string]
                   write: *id014
               why: [= "", is string]
               without:
@@ -1595,6 +1610,9 @@ declared:
       cluster:
         .: [is null, is object]
         about: [= "", is string]
+        accept:
+          .: [is array]
+          '[]': [is string]
         chaos:
           .: [is array]
           '[]':
@@ -1687,6 +1705,7 @@ declared:
         idle:
           .: [is array]
           '[]': [is string]
+        installed: [is boolean, is null]
         invariants:
           .: [is array]
           '[]': [is string]
@@ -1778,6 +1797,9 @@ declared:
               .: [is array, required]
               '[]': [is string]
             within: [is string]
+        spare:
+          .: [is array]
+          '[]': [is string]
         timeline: *id018
         title: [is string, required]
         traffic: *id019
@@ -1968,6 +1990,9 @@ declared:
     scenario:
       .: [is object]
       about: [= "", is string]
+      accept:
+        .: [is array]
+        '[]': [is string]
       chaos:
         .: [is array]
         '[]':
@@ -2022,6 +2047,7 @@ declared:
       idle:
         .: [is array]
         '[]': [is string]
+      installed: [is boolean, is null]
       invariants:
         .: [is array]
         '[]': [is string]
@@ -2118,6 +2144,9 @@ declared:
             .: [is array, required]
             '[]': [is string]
           within: [= "30s", is string]
+      spare:
+        .: [is array]
+        '[]': [is string]
       timeline:
         .: [is array]
         '[]':
@@ -2460,7 +2489,7 @@ declared:
             until: [is string, required]
             within: [= "1m", is string]
           do watch-stalled: *id010
-      title: [is string, required]
+      title: [is string]
       traffic: *id019
       variables:
         '*':
@@ -2720,6 +2749,16 @@ declared:
           seed: ['#2', = 0]
         ->:
           .: [as_json, is object, risks, verdict, with_further_outcome, with_outcomes]
+          accepted:
+            .: [is array]
+            '[]':
+              .: [is object]
+              at: [is number]
+              ends_the_run: [is boolean]
+              follows_first_start: [is boolean]
+              id: [is string]
+              subject: [is string]
+              text: [is string]
           allowed:
             .: [is array]
             '[]': [is string]
@@ -2751,6 +2790,9 @@ declared:
               at: [is number]
               cause: [is string]
               checker: [is string]
+              doubts:
+                .: [is array]
+                '[]': [is string]
               exchanges:
                 .: [is array]
                 '[]':
@@ -2758,8 +2800,12 @@ declared:
                   at: [is number]
                   what: [is string]
                   who: [is string]
+              exit_digest: [is string]
               harm: &id049
                 .: [is null, is object]
+                first_start_files:
+                  .: [is array]
+                  '[]': [is string]
                 is_lasting: [is boolean]
                 remark: [is string]
                 seen_at: [is number]
@@ -2793,6 +2839,7 @@ declared:
               sentence: [is string]
               statement: [is string]
               subject: [is string]
+              symptom: [is string]
               text: [is string]
           checks:
             .: [is array]
@@ -2813,6 +2860,9 @@ declared:
                       .: [is object]
                       at: [is number]
                       cause: [is string]
+                      doubts:
+                        .: [is array]
+                        '[]': [is string]
                       exchanges:
                         .: [is array]
                         '[]':
@@ -2820,6 +2870,7 @@ declared:
                           at: [is number]
                           what: [is string]
                           who: [is string]
+                      exit_digest: [is string]
                       harm: *id049
                       is_certain: [is boolean]
                       is_unknown: [is boolean]
@@ -2862,6 +2913,7 @@ declared:
                       sentence: [is string]
                       statement: [is string]
                       subject: [is string]
+                      symptom: [is string]
                     reason: [is string]
                 findings:
                   .: [is array]
@@ -2890,7 +2942,16 @@ declared:
             seen_points:
               .: [is array]
               '[]': [is string]
+            untried:
+              .: [is array]
+              '[]': [is string]
             went_on: [is integer]
+          detour:
+            .: [is null, is object]
+            is_installed: [is boolean]
+            spared:
+              .: [is array]
+              '[]': [is string]
           engine_reason: [is string]
           errors:
             .: [is array]
@@ -3137,6 +3198,7 @@ declared:
                 has_final_reads: [is boolean]
                 has_leftovers: [is boolean]
                 is_excused: [is boolean]
+                is_intact: [is boolean]
                 isolation: [is string]
                 may_differ: [is boolean]
                 not_recovered:
@@ -3247,7 +3309,9 @@ declared:
         ():
           at: ['#3', required]
           cause: ['#10', = '']
+          doubts: ['#16', = ()]
           exchanges: ['#7', = ()]
+          exit_digest: ['#17', = '']
           harm: ['#14', = None]
           is_certain: ['#12', = False]
           is_unknown: ['#13', = False]
@@ -3259,8 +3323,9 @@ declared:
           sentence: ['#2', required]
           statement: ['#11', = '']
           subject: ['#5', = '']
-        .: [at, cause, checker, exchanges, harm, harm_seen_at, is_certain, is_unknown, judged_as, kind, labelled, name, operations, packets, printed, sentence, statement,
-          subject, text]
+          symptom: ['#15', = '']
+        .: [at, cause, checker, doubts, exchanges, exit_digest, harm, harm_seen_at, is_certain, is_unknown, judged_as, kind, labelled, name, operations, packets,
+          printed, sentence, statement, subject, symptom, text]
       History:
         ():
           clock: ['#1', required]
@@ -3413,6 +3478,7 @@ declared:
             ():
               address: ['#1', required]
               source: ['#3', = '']
+              source_port: ['#4', = 0]
               tcp_port: ['#2', required]
           listen_tcp:
             ():
@@ -3482,10 +3548,12 @@ declared:
       node.rpc.v1.BackEndRow: [called = 2, connections = 5, service = 1, takes_new = 4, task = 3]
       node.rpc.v1.Bandwidth: [bits_per_s = 1, queue_bytes = 2]
       node.rpc.v1.CaptureInterface: [description = 2, name = 1]
-      node.rpc.v1.CapturePoint: [interface = 1, is_esp = 7, is_outgoing = 3, outer = 4, stage = 2, verdict = 5, vlan = 6]
-      node.rpc.v1.CaptureRequest: [container = 1, drops_only = 4, expression = 3, frame_bytes_max = 5, network = 2, passive = 6, sealed = 7, with_keys = 8]
-      node.rpc.v1.CaptureResponse: [again = 10, at = 4, faults = 9, frames = 6, interfaces = 1, keys = 12, left_out = 8, lengths = 5, points = 2, told_until = 11,
-        wall_offset_s = 7, where = 3]
+      node.rpc.v1.CapturePoint: [interface = 1, is_esp = 7, is_ipvlan = 10, is_outgoing = 3, outer = 4, port_mac = 9, segment = 8, stage = 2, verdict = 5, vlan =
+          6]
+      node.rpc.v1.CaptureRequest: [batch_s = 10, container = 1, drops_only = 4, expression = 3, frame_bytes_max = 5, network = 2, passive = 6, sealed = 7, with_decisions
+          = 9, with_keys = 8]
+      node.rpc.v1.CaptureResponse: [again = 10, at = 4, decisions = 13, faults = 9, frames = 6, interfaces = 1, keys = 12, left_out = 8, lengths = 5, overflowed =
+          14, points = 2, told_until = 11, wall_offset_s = 7, where = 3]
       node.rpc.v1.ChaosService: [FollowCalls, Heal, Inject, List]
       node.rpc.v1.CheckSuspectsRequest: [sender = 1, suspects = 2]
       node.rpc.v1.CheckSuspectsResponse: [is_cut_off = 2, unreached = 1]
@@ -3504,6 +3572,7 @@ declared:
           18, unread = 5]
       node.rpc.v1.FaultChange: [at = 2, fault = 1, is_over = 3]
       node.rpc.v1.FaultCount: [dropped_peers = 9, fault_id = 1, hits = 2, is_over = 4, matched = 3, number = 5, own_hits = 6, own_matched = 7, unread = 8]
+      node.rpc.v1.FlowDecision: [after = 3, before = 2, is_local = 5, is_new = 9, is_reply = 4, kind = 1, next_hop = 8, service = 6, tasks = 7]
       node.rpc.v1.ForgedAnswer: [outside = 4, request = 1, skip = 2, status = 5, times = 3]
       node.rpc.v1.ForwardingRow: [age_s = 4, mac = 1, port = 2, vtep = 3]
       node.rpc.v1.HealRequest: [all = 2, fault_ids = 1]
@@ -3517,7 +3586,7 @@ declared:
       node.rpc.v1.ListResponse: [counts = 2, faults = 1]
       node.rpc.v1.LogService: [SetLevel, SyncOutput]
       node.rpc.v1.Loss: [burst = 2, rate = 1]
-      node.rpc.v1.LostReply: [outside = 4, request = 1, skip = 2, times = 3]
+      node.rpc.v1.LostReply: [outside = 4, partly = 5, request = 1, skip = 2, times = 3]
       node.rpc.v1.LostRequest: [outside = 4, request = 1, silent = 5, skip = 2, times = 3]
       node.rpc.v1.MemberStatus: [answered_ago_s = 6, control_address = 4, failures = 7, lan_address = 2, name = 1, round_trip_s = 5, underlay_address = 3]
       node.rpc.v1.MtuLimit: [mtu = 1]
@@ -3538,8 +3607,9 @@ declared:
       node.rpc.v1.SegmentTables: [back_ends = 6, forwarding = 3, neighbors = 4, ports = 5, segment = 1, vni = 2]
       node.rpc.v1.SetLevelRequest: [level = 1]
       node.rpc.v1.SetLevelResponse: [before = 1]
-      node.rpc.v1.StatusResponse: [containers = 11, containers_running = 12, id = 2, ineffective_changes = 30, members = 10, memory_bytes = 13, name = 1, newest_announced
-          = 6, now = 16, open_ports = 15, revision = 5, revision_ago_s = 14, role = 3, started = 4, store_connected = 7, store_reason = 9, store_since_ago_s = 8]
+      node.rpc.v1.StatusResponse: [containers = 11, containers_running = 12, fast_path = 17, fast_path_reason = 18, id = 2, ineffective_changes = 30, members = 10,
+        memory_bytes = 13, name = 1, newest_announced = 6, now = 16, open_ports = 15, revision = 5, revision_ago_s = 14, role = 3, started = 4, store_connected =
+          7, store_reason = 9, store_since_ago_s = 8]
       node.rpc.v1.StoredItem: [key = 1, revision = 3, value = 2]
       node.rpc.v1.TablesRequest: [segment = 1]
       node.rpc.v1.TablesResponse: [segments = 1]
@@ -3553,11 +3623,12 @@ declared:
         /system/df, /tasks, /tasks/*, /tasks/*/logs, /version, /volumes, /volumes/*]
       HEAD: [/_ping, /containers/*/archive]
       POST: [/auth, /build, /build/cancel, /build/prune, /commit, /configs/*/update, /configs/create, /containers/*/attach, /containers/*/checkpoints, /containers/*/exec,
-        /containers/*/kill, /containers/*/pause, /containers/*/rename, /containers/*/resize, /containers/*/restart, /containers/*/start, /containers/*/stop, /containers/*/unpause,
-        /containers/*/update, /containers/*/wait, /containers/buildx_buildkit_*/exec, /containers/create, /containers/prune, /exec/*/resize, /exec/*/start, /grpc,
-        /images/*/push, /images/*/tag, /images/create, /images/load, /images/prune, /networks/*/connect, /networks/*/disconnect, /networks/create, /networks/prune,
-        /nodes/*/update, /plugins/*/disable, /plugins/*/enable, /plugins/*/push, /plugins/*/set, /plugins/*/upgrade, /plugins/create, /plugins/pull, /secrets/*/update,
-        /secrets/create, /services/*/update, /services/create, /session, /swarm/init, /swarm/join, /swarm/leave, /swarm/unlock, /swarm/update, /volumes/create, /volumes/prune]
+        /containers/*/kill, /containers/*/pause, /containers/*/rename, /containers/*/resize, /containers/*/restart, /containers/*/shoal-tunnel, /containers/*/start,
+        /containers/*/stop, /containers/*/unpause, /containers/*/update, /containers/*/wait, /containers/buildx_buildkit_*/exec, /containers/create, /containers/prune,
+        /exec/*/resize, /exec/*/start, /grpc, /images/*/push, /images/*/tag, /images/create, /images/load, /images/prune, /networks/*/connect, /networks/*/disconnect,
+        /networks/create, /networks/prune, /nodes/*/update, /plugins/*/disable, /plugins/*/enable, /plugins/*/push, /plugins/*/set, /plugins/*/upgrade, /plugins/create,
+        /plugins/pull, /secrets/*/update, /secrets/create, /services/*/update, /services/create, /session, /swarm/init, /swarm/join, /swarm/leave, /swarm/unlock,
+        /swarm/update, /volumes/create, /volumes/prune]
       PUT: [/containers/*/archive, /volumes/*]
   settings:
     flags: [--authority, --bridge-macs, --broker, --cable-port, --certificates, --cluster, --config, --control-port, --cpus, --data-port, --default-addr-pool, --default-addr-pool-mask-length,
@@ -3652,6 +3723,7 @@ labs:
             .: [is object]
             condition: [is number]
             hint: [is string]
+            look: [is string]
             name: [is string]
             points_max: [is number]
             replay: [is string]
@@ -3861,7 +3933,8 @@ live:
     shoal_view_revision: [gauge]
     shoal_view_revisions_behind: [gauge]
   play:
-    .: [coverage, guest, is object]
+    .: [coverage, detour, guest, is object]
+    accepted: [is array]
     allowed: [is array]
     answers: [is array]
     assertions: [is array]
@@ -3899,13 +3972,17 @@ live:
   status:
     .: [is object]
     name: [is string]
-    nodes: &id067
+    nodes:
       .: [is array]
       '[]':
         .: [is object]
         containers: [is number]
         current: [is boolean]
         docker_host: [is string]
+        fast_path:
+          .: [is object]
+          reason: [is string]
+          state: [is string]
         ineffective_changes: [is array]
         lan_address: [is string]
         lan_address6: [is string]
@@ -3927,7 +4004,7 @@ live:
         container: [is string]
         port: [is number]
         protocol: [is string]
-    services: &id068
+    services: &id067
       .: [is array]
       '[]':
         .: [is object]
@@ -3940,6 +4017,7 @@ live:
           .: [is object]
         running: [is number]
         update: [is string]
+    state: [is string]
   web:
     .: [is object]
     address: [is string]
@@ -3978,7 +4056,7 @@ returned:
                 anomaly: ['#1', required]
                 level: [= '']
                 levels: ['#2', = ()]
-          basis: [containers, down, every_s, has_final_reads, has_leftovers, is_excused, isolation, may_differ, not_recovered, settle_s, stopped, unsettled]
+          basis: [containers, down, every_s, has_final_reads, has_leftovers, is_excused, is_intact, isolation, may_differ, not_recovered, settle_s, stopped, unsettled]
           operations: [argument, began, client, container, ended, function, has_values, is_lost, is_unreadable, judged, key, kind, outcome, phase, result, said, to_judge_operation,
             value, values]
           outages: [began, ended, is_slow, kind]
@@ -3986,6 +4064,7 @@ returned:
     play:
       .: [allowed, as_json, broken, engine_reason, errors, failures, headline, lasted_s, moments, notes, passed, replay_differs, seed, stubs, title, troubles, undecided,
         verdict, versions, world]
+      accepted: [at, ends_the_run, follows_first_start, id, subject, text]
       answers: [at, container, is_slow, ok, said, subject, until, watch]
       assertions: [is_broken, is_reached, kind, location, message, must_be_reached]
       checks:
@@ -3993,7 +4072,9 @@ returned:
         with_verdict:
           ():
             verdict: ['#1', required]
-      coverage: [absences, drawn_kinds, effective_kinds, hit_points, longest_partition_s, may_lack_points, never_drawn, seen_points, summary_lines, went_on]
+      coverage: [absences, drawn_kinds, effective_kinds, hit_points, longest_partition_s, may_lack_points, never_drawn, seen_points, summary_lines, untried, untried_lines,
+        went_on]
+      detour: [is_installed, spared]
       faults: *id059
       guest:
         .: [calls, confirmation, date, fingerprint, first_forced, forced, has_repeated, id, inputs, mode, output, warning]
@@ -4018,7 +4099,7 @@ returned:
       services:
         .: [name, node, state]
         outages: [began, ended, later, why]
-      steps: [aimed, began, ended, is_skipped, kind, late_s, number, problem, said, subject, what, why_late]
+      steps: [aimed, began, ended, is_skipped, kind, late_s, number, problem, said, subject, success_line, what, why_late]
       story: [at, what, who]
       traffic:
         .: [name, traffic]
@@ -4038,7 +4119,7 @@ returned:
   shoal.judge:
     Finding:
       exchanges: [at, what, who]
-      harm: [is_lasting, remark, seen_at, since, steps, until, written_at]
+      harm: [first_start_files, is_lasting, remark, seen_at, since, steps, until, written_at]
       packets: [at, what, who]
       printed: [at, what, who]
     Isolation:
@@ -4304,7 +4385,8 @@ simulated:
       title: [is string]
       url: [is string]
   incident run:
-    .: [coverage, guest, is object]
+    .: [coverage, detour, guest, is object]
+    accepted: [is array]
     allowed: [is array]
     answers: [is array]
     as_expected: [is boolean]
@@ -4340,6 +4422,7 @@ simulated:
           since: [is number]
           steps: [is array]
           until: [is number]
+        id: [is string]
         kind: [is string]
         name: [is string]
         packets: [is array]
@@ -4550,7 +4633,8 @@ simulated:
         '[]': [is string]
       sentence: [is string]
   sim:
-    .: [coverage, guest, is object]
+    .: [coverage, detour, guest, is object]
+    accepted: [is array]
     allowed: [is array]
     answers: *id061
     assertions: [is array]
@@ -4576,6 +4660,7 @@ simulated:
           since: [is number]
           steps: [is array]
           until: [is number]
+        id: [is string]
         kind: [is string]
         name: [is string]
         packets:
@@ -4685,9 +4770,29 @@ simulated:
   status:
     .: [is object]
     name: [is string]
-    nodes: *id067
+    nodes:
+      .: [is array]
+      '[]':
+        .: [fast_path, is object]
+        containers: [is number]
+        current: [is boolean]
+        docker_host: [is string]
+        ineffective_changes: [is array]
+        lan_address: [is string]
+        lan_address6: [is string]
+        name: [is string]
+        revision: [is number]
+        role: [is string]
+        seen_by:
+          .: [is array]
+          '[]': [is string]
+        state: [is string]
+        store: [is string]
+        store_since_s: [is number]
+        underlay_address: [is string]
     open: [is array]
-    services: *id068
+    services: *id067
+    state: [is string]
   tables:
     .: [is array]
     '[]':
@@ -4733,6 +4838,7 @@ simulated:
       frame: [is string]
       interface: [is string]
       is_esp: [is boolean]
+      is_ipvlan: [is boolean]
       is_outgoing: [is boolean]
       node: [is string]
       outer:
@@ -4742,7 +4848,9 @@ simulated:
         source: [is string]
         udp_port: [is number]
         vni: [is number]
+      port_mac: [is string]
       reason: [is string]
+      segment: [is string]
       stage: [is string]
       verdict: [is string]
       vlan: [is number]
@@ -4765,6 +4873,7 @@ simulated:
     command:
       .: [is array]
       '[]': [is string]
+    copies: [is integer, is number]
     findings:
       .: [is array]
       '[]':
@@ -4772,7 +4881,7 @@ simulated:
         again: [is string]
         call: [is string]
         callee: [is string]
-        calls: &id069
+        calls: &id068
           .: [is array]
           '[]':
             .: [is object]
@@ -4784,7 +4893,7 @@ simulated:
             kind: [is string]
             outcome: [is string]
             status: [is string]
-        control_calls: *id069
+        control_calls: *id068
         evidence:
           .: [is array]
           '[]': [is string]
@@ -4844,6 +4953,7 @@ simulated:
       '[]':
         .: [is object]
         because: [is string]
+        call: [is string]
         experiment: [is string]
         kind: [is string]
         what: [is string]
