@@ -58,12 +58,10 @@ def show_macvlan(tour: Tour) -> None:
 
 
 def _show_isolation_from_host(tour: Tour) -> None:
-    assert tour.cluster is not None
     tour.print_title(
         "Without a VLAN: a macvlan container reaches other hosts, but not its own",
         "node-1 $ docker network create -d macvlan -o parent=eth0 --subnet 192.168.65.0/24 "
         "--ip-range 192.168.65.64/27 desk",
-        "node-1 $ docker run --rm --network desk alpine ping -c 1 -W 1 HOST",
     )
     engine = tour.engine_client("node-1")
     pool = {"Subnet": "192.168.65.0/24", "IPRange": "192.168.65.64/27"}
@@ -74,14 +72,18 @@ def _show_isolation_from_host(tour: Tour) -> None:
         "IPAM": {"Config": [pool]},
     }
     engine.request_json("POST", "/networks/create", settings)
-    codes = []
-    for node, _ in PLACES:
+
+    def show_ping(node: str, *, retries: bool) -> int:
+        assert tour.cluster is not None
         address = tour.cluster.node_by_name(node).config.lan_address.partition("/")[0]
-        ping = partial(
-            engine.run_container, "alpine", ["ping", "-c", "1", "-W", "1", address], network="desk"
-        )
-        code, text = ping() if node == "node-1" else tour.retry_until_success(ping)
-        codes.append(code)
-        tour.print_output(text, f"^PING|{PING_SUMMARY}")
-    tour.report_check_result("its own host does not answer, as expected", codes[0] != 0)
-    tour.report_check_result("another host answers", codes[1] == 0)
+        command = ["ping", "-c", "1", "-W", "1", address]
+        tour.print_command(f"node-1 $ docker run --rm --network desk alpine {' '.join(command)}")
+        ping = partial(engine.run_container, "alpine", command, network="desk")
+        code, text = tour.retry_until_success(ping) if retries else ping()
+        tour.print_output(text, PING_SUMMARY)
+        return code
+
+    tour.report_check_result(
+        "its own host does not answer, as expected", show_ping("node-1", retries=False) != 0
+    )
+    tour.report_check_result("another host answers", show_ping("node-2", retries=True) == 0)
