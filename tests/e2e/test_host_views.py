@@ -167,7 +167,8 @@ def test_a_trace_is_the_same_whether_or_not_the_kernel_forwards(shell):
 @pytest.mark.long
 def test_the_open_port_follows_the_swarm(shell):
     """This test comes last, because it ends the swarm."""
-    shell("admin true; docker swarm leave --force; soon eval '! admin ss -Huln | grep :4789'")
+    shell("admin true; docker swarm leave --force")
+    shell("soon eval 'sockets=$(admin ss -Huln) && ! echo $sockets | grep :4789'")
 
     shell(f"docker run -d --name watcher {ADMIN} host sleep 999")
     shell(f"docker run -d --name rival --network host python python -c '{TAKE_PORT}'")
