@@ -20,7 +20,7 @@ from typing import Any, Protocol
 
 import msgspec
 
-from ..errors import Failed, Unavailable
+from ..errors import Failed, NotFound, Unavailable
 from ..model.container import ContainerRecord
 from ..model.host_resources import DEFAULT_ARCHITECTURE
 from ..model.image import ImageBaseAndLayers, ImageRecord, Layer, go_architecture
@@ -38,6 +38,10 @@ Permissions = int | str | None
 
 class RegistryUnreachable(Unavailable):
     """The connection to a registry could not be established."""
+
+
+class NotAnImage(NotFound):
+    """A name stands for a signature, an attestation or another artifact."""
 
 
 class TemporaryRegistryFailure(Failed):
@@ -169,6 +173,12 @@ class ImageOperationRunner(Protocol):
 
     def protect_image_layers(self, image: ImageRecord) -> None:
         """Protect an image's layers from deletion until the current operation, such as a build, ends."""
+
+    async def replace_older_versions(self, series: Sequence[str], image: ImageRecord | None = None) -> None:
+        """Keep the layers of ``image``, or all of this operation, for later use, and delete old unused ones.
+
+        ``series`` has what all versions of the image have in common, such as a tag.
+        """
 
     async def pull_image(
         self,

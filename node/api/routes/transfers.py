@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator
 from functools import partial
 
 from ... import errors
-from ...images.content import ReportProgress
+from ...images.content import NotAnImage, ReportProgress
 from ...model.image import unmapped_file_owner_warning
 from ...model.reference import parse_image_reference
 from .. import parse_image
@@ -42,10 +42,14 @@ class ImageTransferRoutes:
         )
 
         async def work(report_progress: ReportProgress) -> None:
+            platform = request.query_value("platform")
             for version in await self._transfers.references_to_pull(name, credentials):
-                await self._transfers.pull(
-                    version, request.query_value("platform"), credentials, report_progress
-                )
+                try:
+                    await self._transfers.pull(version, platform, credentials, report_progress)
+                except NotAnImage:
+                    if version == name:
+                        raise
+                    await report_progress({"status": f"{version} is no image, and is passed over"})
 
         return await stream_progress(work)
 

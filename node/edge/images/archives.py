@@ -14,12 +14,13 @@ from pathlib import Path
 import msgspec
 
 from ...errors import InvalidParameter
+from ...images.content import NotAnImage
 from ...model import go_json
 from ...model.image import ImageRecord, digest_of, parse_image_document, short_digest
 from ...model.reference import parse_image_reference
 from .compression import read_chunks
 from .indexes import manifest_for_platform, runnable_platforms
-from .manifests import CONFIG_TYPES, INDEX_TYPE, Descriptor, Manifest, image_manifest_and_blobs
+from .manifests import INDEX_TYPE, Descriptor, Manifest, image_manifest_and_blobs
 from .store import LayerStore
 from .workspace import ImageOperationWorkspace, resolve_file_within_folder
 
@@ -48,8 +49,11 @@ async def load(
         folder, "index.json"
     ):
         entries = _decode(_read_file(folder, "manifest.json"), "manifest.json", list[_ManifestEntry])
+        entries = [entry for entry in entries if not _is_artifact(folder, entry)]
     else:
         entries = await _OciLayout(folder).list_images(native)
+    if not entries:
+        raise InvalidParameter("the archive names no image: save an image into it")
     for entry in entries:
         document = _read_file(folder, entry.config)
         ids, paths = parse_image_document(document).rootfs.diff_ids, entry.layers or ()
@@ -70,6 +74,17 @@ async def load(
     return images
 
 
+def _is_artifact(folder: Path, entry: _ManifestEntry) -> bool:
+    """Return whether an entry is a signature or attestation: it has no operating system, and JSON layers.
+
+    manifest.json has no media types that would tell.
+    """
+    if not entry.layers or parse_image_document(_read_file(folder, entry.config)).os not in ("", "unknown"):
+        return False
+    layer = resolve_file_within_folder(folder, entry.layers[0])
+    return layer is not None and _read_file(folder, entry.layers[0]).lstrip().startswith(b"{")
+
+
 @dataclass(frozen=True, slots=True)
 class _OciLayout:
     """Reads an unpacked OCI image layout (image-spec, image-layout.md). It implements ManifestSource."""
@@ -77,29 +92,30 @@ class _OciLayout:
     folder: Path
 
     async def list_images(self, native: str) -> list[_ManifestEntry]:
-        """Return the images of index.json, as manifest.json would list them."""
+        """Return the images of index.json, as manifest.json would list them, without other artifacts."""
         index = _decode(_read_file(self.folder, "index.json"), "index.json", Manifest)
         # Entries with a platform are variants of one image, if they have the same name or none.
         variants: dict[tuple[str, str], list[Descriptor]] = {}
         for entry in index.manifests:
-            variants.setdefault((_image_name(entry), "" if entry.platform else entry.digest), []).append(
-                entry
-            )
+            if not entry.names_artifact:
+                key = _image_name(entry), "" if entry.platform else entry.digest
+                variants.setdefault(key, []).append(entry)
         images = []
         for (name, _), entries in variants.items():
             manifest = Manifest(2, manifests=tuple(entries))
             if len(entries) == 1:
                 _, manifest = await self.fetch_manifest(entries[0].digest)
             if manifest.manifests:
-                manifest = await manifest_for_platform(self, manifest, runnable_platforms(native))
-            if manifest.config and manifest.config.media_type in ("", *CONFIG_TYPES):  # else a signature
+                try:
+                    manifest = await manifest_for_platform(self, manifest, runnable_platforms(native))
+                except NotAnImage:
+                    continue
+            if manifest.config and manifest.is_image:
                 await self.fetch_image_config(manifest)  # verifies its digest
                 layers = [_blob_path(layer.digest) for layer in manifest.layers or ()]
                 images.append(
                     _ManifestEntry(_blob_path(manifest.config.digest), [name] if name else [], layers)
                 )
-        if not images:
-            raise InvalidParameter("index.json of the archive names no image")
         return images
 
     async def fetch_manifest(self, version: str) -> tuple[Descriptor, Manifest]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
+import re
 from pathlib import Path
 from typing import Annotated
 
@@ -13,13 +14,16 @@ from msgspec import Meta
 from ...errors import Failed
 from ...images.transfers import MANIFEST_TYPE
 from ...model import go_json
-from ...model.image import LAYERS_MAX, Digest, ImageRecord, Platform
+from ...model.image import LAYERS_MAX, Digest, ImageRecord, Platform, digest_of
 from .compression import BYTES_MAX
 from .store import LayerStore
 
 INDEX_TYPE = "application/vnd.oci.image.index.v1+json"
 CONFIG_TYPE = "application/vnd.oci.image.config.v1+json"
 CONFIG_TYPES = (CONFIG_TYPE, "application/vnd.docker.container.image.v1+json")
+UNTYPED = ("", "application/octet-stream", "text/html")
+"""Media types that say nothing about a blob. Docker accepts them from old registries."""
+EMPTY_DOCUMENT = digest_of(b"{}")
 LAYER_TYPE = "application/vnd.oci.image.layer.v1.tar"
 ACCEPTED = (
     INDEX_TYPE,
@@ -37,6 +41,17 @@ class Descriptor(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"
     media_type: str = ""
     platform: Platform | None = None
     annotations: dict[str, str] | None = None
+    artifact_type: str | None = None
+
+    @property
+    def names_artifact(self) -> bool:
+        """Whether this entry of an index says that it is no image. Its blob may then be missing."""
+        return (
+            self.media_type not in (*UNTYPED, *ACCEPTED)
+            or _is_artifact_type(self.artifact_type)
+            or (self.platform is not None and self.platform.os == "unknown")
+            or (self.annotations or {}).get("vnd.docker.reference.type") == "attestation-manifest"
+        )
 
 
 class Manifest(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
@@ -47,6 +62,27 @@ class Manifest(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     config: Descriptor | None = None
     layers: Annotated[tuple[Descriptor, ...], Meta(max_length=LAYERS_MAX)] | None = None
     manifests: tuple[Descriptor, ...] = ()
+    artifact_type: str | None = None
+
+    @property
+    def is_image(self) -> bool:
+        """Whether this describes an image, and not an index or an artifact such as a signature.
+
+        Signatures and attestations may have an image's type of configuration, so the layers count too.
+        """
+        if self.config is None or self.config.digest == EMPTY_DOCUMENT:
+            return False
+        if _is_artifact_type(self.artifact_type) or _is_artifact_type(self.config.media_type):
+            return False
+        return all(
+            layer.media_type in UNTYPED or "tar" in re.split("[./+-]", layer.media_type)
+            for layer in self.layers or ()
+        )
+
+
+def _is_artifact_type(media_type: str | None) -> bool:
+    """Return whether a type is an artifact's. Tools give an image the artifactType of its configuration."""
+    return (media_type or "") not in (*UNTYPED, *CONFIG_TYPES)
 
 
 def read_manifest(data: bytes, registry: str) -> Manifest:

@@ -16,7 +16,7 @@ from pathlib import Path
 from shoal.machine import timeouts
 
 from ...errors import Failed, InvalidParameter, NotFound
-from ...images.content import ReportProgress
+from ...images.content import NotAnImage, ReportProgress
 from ...model.image import ImageRecord, Layer, digest_of, parse_image_document, short_digest
 from ...model.visible import escape_control_characters
 from . import retries, web
@@ -47,6 +47,8 @@ async def pull(
     if manifest.manifests:
         wanted = [platform] if platform else runnable_platforms(native)
         manifest, platform = await manifest_for_platform(registry, manifest, wanted), ""
+    elif not manifest.is_image:
+        raise NotAnImage(f"{name} is no image, but a signature or another artifact: pull another tag")
     document = await registry.fetch_image_config(manifest)
     description, blobs = parse_image_document(document), manifest.layers or ()
     image_platform = description.platform
