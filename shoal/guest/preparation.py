@@ -87,7 +87,7 @@ class PreparedGuestFiles:
 
         self._mounts = GuestMountMapper(
             [*paths, *environment.editable_source_folders] if environment else paths,
-            paths_used_with_own_id(project) if project else (),
+            paths_used_with_own_id(project, self._images.users) if project else (),
         )
         left_out = [kept.resolve()] if kept else []
         if environment:

@@ -149,3 +149,11 @@ def test_she_builds_a_network_by_hand_on_a_bridge_of_docker(sh):
         ip -n demo address add 172.17.9.9/16 dev inner; ip -n demo link set inner up
         ip netns exec demo ping -c 1 -w 30 $0"""
     sh(f"docker run --privileged --network host host sh -ec '{script}' $(docker exec target hostname -i)")
+
+
+def test_the_user_of_an_image_reads_her_key_in_a_read_only_mount(sh):
+    sh("mkdir -p keys/tls; (umask 077; echo opened >keys/tls/key)")
+    assert sh("docker run --rm -v $PWD/keys/tls/key:/key:ro app cat /key") == "opened"
+    read = "-v $PWD/keys:/d:ro app cat /d/tls/key"
+    assert sh(f"docker run --rm {read}") == "opened"
+    assert "leave out --pid" in sh(f"fails docker run --rm --pid host {read}")

@@ -45,6 +45,10 @@ class MountRequestHandlers:
         """Reply with the owner of a mount's source, and those of the first files in it."""
         self._programs.run_in_child(lambda: own_id.sample_owners(path), reply)
 
+    def may_have_private_files(self, reply: ReplySender[bool], path: str) -> None:
+        """Reply whether a mount's source may have files that only the user can read."""
+        self._programs.run_in_child(lambda: own_id.may_have_private_files(path), reply)
+
     def prepare_sources(
         self, reply: ReplySender[None], directory: str, sources: list[MountSource], is_limited: bool
     ) -> None:

@@ -119,6 +119,23 @@ def sample_owners(path: str) -> list[int]:
     return [os.stat(path).st_uid, *below]
 
 
+def may_have_private_files(path: str) -> bool:
+    """Return whether only the user can read a path, or a file below it. Too many files count as yes."""
+    top = os.path.realpath(path)
+    below = (entry.path for entry in files.walk(top, into_mounts=False))
+    for count, place in enumerate(itertools.chain([top], below)):
+        try:
+            found = os.lstat(place)
+        except (FileNotFoundError, PermissionError):
+            continue
+        needed = stat.S_IROTH | (stat.S_IXOTH if stat.S_ISDIR(found.st_mode) else 0)
+        if found.st_uid == 0 and (found.st_mode & needed != needed or count >= SAMPLED_FILES):
+            return True
+        if count > 2 * SAMPLED_FILES:  # these files are not hers
+            break
+    return False
+
+
 def _shift_owners(top: str, own: OwnId) -> None:
     shifted: set[int] = set()
     for path in itertools.chain([top], (entry.path for entry in files.walk(top))):

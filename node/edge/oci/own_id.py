@@ -55,7 +55,7 @@ class OwnIdChooser:
 
         Another container may have changed their owners since this container was created.
         """
-        if not self._becomes_her(uid) or not (of_container(directory) or await self._writes_her_folder()):
+        if not self._becomes_her(uid) or not (of_container(directory) or await self._needs_her_rights()):
             return ""
         conflict = await self._conflict()
         return conflict and _describe_conflict(conflict)
@@ -67,6 +67,17 @@ class OwnIdChooser:
             return uid == own
         is_told = any(f"{name}={own}" in self.container.spec.environment for name in UID_VARIABLES)
         return is_told and own != 0 and not self.keeper.remedy
+
+    async def _needs_her_rights(self) -> bool:
+        return await self._writes_her_folder() or await self._mounts_her_private_files()
+
+    async def _mounts_her_private_files(self) -> bool:
+        """Return whether a mount of this machine has a file that only she can read, such as a key."""
+        for mount in self.sources.mounts_of_machine(self._mounts):
+            path = str(Path(mount.source, mount.subpath))
+            if await self.keeper.run_request(MountRequestHandlers.may_have_private_files, path):
+                return True
+        return False
 
     async def _writes_her_folder(self) -> bool:
         """Return whether a writable mount is her folder, or an experiment's copy of such a folder."""
@@ -102,7 +113,7 @@ class OwnIdChooser:
         if any(_mark_of(volume).exists() for volume in self._volumes):
             return True  # also for an image's USER: those who share a volume must agree on its owners
         if not names_own_uid(self.container.spec):
-            return await self._writes_her_folder()
+            return await self._needs_her_rights()
         if self.keeper.remedy or max(os.geteuid(), os.getegid()) > OWNER_MAX:
             return True  # the keeper has no such user
         for mount in self._mounts:

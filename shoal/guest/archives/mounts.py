@@ -25,6 +25,7 @@ from shoal.node.edge.keeper.source_paths import kind_of
 from shoal.node.edge.oci.bind_sources import BindMountChecker
 from shoal.node.model.mount import MountPoint
 from shoal.scenario.compose.binds import binds_of, is_path_of_machine
+from shoal.scenario.compose.names import image_of
 from shoal.scenario.compose.placed import ComposeProjectOnHosts
 from shoal.scenario.results.guest_run import WORLD
 from shoal.scenario.schema.model import Scenario
@@ -62,14 +63,17 @@ def mounted_paths(scenario: Scenario, model: Mapping[str, Any]) -> list[Path]:
     return paths
 
 
-def paths_used_with_own_id(project: ComposeProjectOnHosts) -> list[Path]:
-    """Return the paths that services mount whose `user` is the uid of the user who runs Shoal."""
-    services, own = project.model["services"], str(os.geteuid())
-    return [
-        bind.source
-        for bind in binds_of(project)
-        if services[bind.service].get("user", "").partition(":")[0] == own
-    ]
+def paths_used_with_own_id(project: ComposeProjectOnHosts, image_users: Mapping[str, str]) -> list[Path]:
+    """Return the paths that services mount whose `user` or USER is the uid of the user who runs Shoal."""
+    binds, paths = binds_of(project), []
+    for name, service in project.services_in_dependency_order.items():
+        user = service.get("user") or image_users.get(image_of(project.model, name), "")
+        if user.partition(":")[0] == str(os.geteuid()):
+            paths += [bind.source for bind in binds if bind.service == name]
+            for kind in ("secrets", "configs"):
+                entries = (project.model[kind][used["source"]] for used in service.get(kind, ()))
+                paths += [Path(os.path.realpath(entry["file"])) for entry in entries if "file" in entry]
+    return paths
 
 
 def _mount_source_fields(model: Mapping[str, Any]) -> Iterator[tuple[dict[str, str], str]]:
