@@ -24,12 +24,14 @@ from ..model.image import (
     ImageConfig,
     Platform,
     derive_image,
+    digest_of,
     empty_image,
     short_digest,
     unmapped_file_owner_warning,
 )
+from ..model.reference import parse_image_reference
 from .build import PROXIES, BuildOptions, DockerfileBuild
-from .context import open_context
+from .context import BuildContext, open_context
 from .running import RunInstructionExecutor
 from .settings import apply_dockerfile_changes
 
@@ -80,7 +82,10 @@ class ImageBuilder:
             runner = RunInstructionExecutor(
                 self.containers, self.programs, self.content, lease, template, report_progress
             )
-            image = await DockerfileBuild(options, context, runner, self.transfers, self._now).run()
+            try:
+                image = await DockerfileBuild(options, context, runner, self.transfers, self._now).run()
+            finally:  # a failed build leaves layers too
+                await lease.replace_older_versions(_series_of(options, context))
             await self.images.add(image, options.tags, "create", self.check_names)
         await report_progress({"aux": {"ID": image.id}})
         await report_progress({"stream": f"Successfully built {short_digest(image.id)}\n"})
@@ -148,3 +153,14 @@ class ImageBuilder:
         for container in self.containers.list():
             if BUILD_LABEL in container.spec.labels:
                 await self.containers.remove(container.id, force=True, volumes=True)
+
+
+def _series_of(options: BuildOptions, context: BuildContext) -> list[str]:
+    """Return what a later version of a build has in common with it: a tag, or else its recipe.
+
+    The recipe links builds without a tag, and those that get a new tag each time.
+    """
+    repositories = sorted({parse_image_reference(tag).repository_name for tag in options.tags})
+    settings = sorted(options.arguments.items()), sorted(options.labels.items())
+    recipe = repositories, context.dockerfile, options.target, settings
+    return [*options.tags, digest_of(repr(recipe).encode())]

@@ -202,6 +202,7 @@ class ImageTransferManager:
                         f"this Shoal has no built-in image {image.root_filesystem_sources.base}"
                     )
                 await self._images.add(image, image.tags, "load", self._check_names)
+                await lease.replace_older_versions(image.tags, image)
             return images
 
     async def export_archive(self, terms: Sequence[str]) -> AsyncGenerator[bytes, None]:

@@ -95,7 +95,7 @@ RECORDING = VersionedFormat(4, _SAME_SHOAL)
 JOINED_SWARM = VersionedFormat(1, _SAME_SHOAL)
 """swarm.json. It also covers the certificates beside it."""
 LAYERS = VersionedFormat(1, "set layer_store to another folder")
-"""layer.json, the caches of steps and names, and each host's list of its layers."""
+"""layer.json, the caches of steps, names and uses, and each host's list of its layers."""
 GRADE = VersionedFormat(1, "choose another folder with --out")
 """grade.json. It also covers the student's other files."""
 WORKPLACE = VersionedFormat(1, _SAME_SHOAL)

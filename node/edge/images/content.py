@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import os
 import stat
+import time
 from collections.abc import AsyncIterator, Callable, Collection, Iterator, Sequence
 from pathlib import Path
 
@@ -33,10 +34,11 @@ from ..oci.runtime import CrunRuntime
 from ..oci.seccomp import GO_ARCHITECTURES
 from . import archives, retries, web
 from .build_files import DiskBuildFileManager
+from .old_layers import discard_old_layers
 from .pull import pull
 from .push import push
 from .registry import RegistryClient
-from .store import LayerStore, ManifestAndConfigCache, NewerFormatError
+from .store import LayerStore, LayerUse, ManifestAndConfigCache, NewerFormatError
 from .workspace import DISK_FULL, ImageOperationWorkspace
 
 DOCKER_HUB_ADDRESS = "https://registry-1.docker.io"
@@ -207,6 +209,16 @@ class DiskImageOperationRunner:
         if not all(self._work.find_and_lock_layer(layer.id) for layer in image.layers):
             name = image.tags_and_digests[0] if image.tags_and_digests else image.id
             raise Failed(f"the files of {name} are gone: pull, load or build it again")
+
+    async def replace_older_versions(self, series: Sequence[str], image: ImageRecord | None = None) -> None:
+        layers = [layer.id for layer in image.layers] if image else self._work.locked_layers()
+        if not layers:
+            return
+        use = LayerUse(tuple(self._content.cache_prefix + name for name in series), tuple(sorted(layers)))
+        # A store that cannot be read or written keeps its layers. `docker system prune` names the error.
+        with contextlib.suppress(OSError, NewerFormatError):
+            self._work.store.record_use(use)
+            await asyncio.to_thread(discard_old_layers, self._work.store, time.time())
 
     async def pull_image(
         self,

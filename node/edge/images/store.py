@@ -9,6 +9,7 @@ Each row below shows a path in that directory and what it is used for:
     work-NAME/         temporary files of one pull or build
     steps/KEY          the build cache: the layer that a step produced
     names/KEY          the image that a name resolved to at its last pull
+    uses/KEY           the layers of a build or load, dated by its last repetition (old_layers.py)
     documents/KEY      a manifest or image configuration, by repository and digest
     hosts/NAME         a symlink to a host's list of needed layers; the list goes with the host's files
 
@@ -25,6 +26,7 @@ import secrets
 import stat
 from collections.abc import Collection, Iterator
 from pathlib import Path
+from typing import TypeVar
 
 import msgspec
 
@@ -39,7 +41,10 @@ from ...model.image import DOCUMENT_BYTES_MAX, ImageRecord, Layer, digest_of
 STEPS_MAX = 20_000
 NAMES_MAX = 2_000
 DOCUMENTS_MAX = 1_000
+USES_MAX = 500
 KINDS = ("layer", "download", "mount")
+
+Entry = TypeVar("Entry", bound=msgspec.Struct)
 
 
 class StoredLayer(msgspec.Struct, frozen=True):
@@ -48,6 +53,14 @@ class StoredLayer(msgspec.Struct, frozen=True):
     layer: Layer
     compression: str
     """The blob's compression: "", "gzip" or "zstd"."""
+
+
+class LayerUse(msgspec.Struct, frozen=True):
+    """The layers that one build or load has used, with those of a build's earlier stages."""
+
+    series: tuple[str, ...]
+    """What all versions of this image have in common, such as a tag."""
+    layers: tuple[str, ...]
 
 
 class RawManifestOrConfig(msgspec.Struct, frozen=True):
@@ -108,7 +121,7 @@ class LayerStore:
         is_open = above.st_mode & stat.S_IWOTH and not above.st_mode & stat.S_ISVTX
         if self.root.lstat().st_uid != os.geteuid() or above.st_uid not in (0, os.geteuid()) or is_open:
             raise OSError(f"another user can change {self.root}: set layer_store to a folder of your own")
-        for name in ("steps", "names", "documents", "hosts"):
+        for name in ("steps", "names", "uses", "documents", "hosts"):
             (self.root / name).mkdir(exist_ok=True)
 
     def folder_for_digest(self, kind: str, digest: str) -> Path:
@@ -217,6 +230,24 @@ class LayerStore:
         """Remember ``image`` as the most recently pulled image for this name and platform."""
         _write_cache_entry(self._pull_record_path(name, platform), image, NAMES_MAX)
 
+    def pulled_layers(self) -> set[str]:
+        """Return the digests of the layers that any name resolved to at its last pull."""
+        images = _read_cache_entries(self.root / "names", ImageRecord)
+        return {layer.id for image, _ in images for layer in image.layers}
+
+    def record_use(self, use: LayerUse) -> None:
+        """Remember that a build or load has just used some layers. A full table forgets its oldest use."""
+        folder = self.root / "uses"
+        if len(files := [*folder.iterdir()]) >= USES_MAX:
+            with contextlib.suppress(FileNotFoundError):  # another host was faster
+                if not _has_newer_format(oldest := min(files, key=os.path.getmtime)):
+                    oldest.unlink()
+        _write_cache_entry(folder / digest_of(msgspec.json.encode(use)), use, 2 * USES_MAX)
+
+    def recorded_uses(self) -> dict[LayerUse, float]:
+        """Return the remembered builds and loads, each with the Unix time of its last repetition."""
+        return dict(_read_cache_entries(self.root / "uses", LayerUse))
+
     def _pull_record_path(self, name: str, platform: str) -> Path:
         return self.root / "names" / digest_of(f"{name} {platform}".encode())
 
@@ -255,6 +286,13 @@ def _read_store_file(file: Path) -> bytes:
         return LAYERS.check_json_version(file.read_bytes(), file)
     except UnknownFormat as error:
         raise NewerFormatError(str(error)) from None
+
+
+def _read_cache_entries(folder: Path, kind: type[Entry]) -> Iterator[tuple[Entry, float]]:
+    """Yield each entry of a cache with the Unix time at which it was written."""
+    for file in folder.iterdir():
+        with contextlib.suppress(FileNotFoundError, msgspec.DecodeError):  # another host may be writing it
+            yield msgspec.json.decode(_read_store_file(file), type=prepared(kind)), file.stat().st_mtime
 
 
 def _has_newer_format(file: Path) -> bool:

@@ -74,6 +74,11 @@ class ImageOperationWorkspace:
             else None
         )
 
+    def locked_layers(self) -> list[str]:
+        """Return the digests of the layers that this operation has used or created."""
+        names = (folder.name for folder in self._locks if folder.parent == self.store.root)
+        return [name.replace("layer-", "sha256:") for name in names if name.startswith("layer-")]
+
     async def run_keeper_request(self, request: Request[T, P], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Send a request to the keeper, and wait for the result without a timeout.
 

@@ -30,6 +30,7 @@ from shoal.cluster.testbed.images.stand_ins import describe_stand_in, stand_in_f
 from shoal.cluster.testbed.images.supply import ImageSupplier
 from shoal.cluster.testbed.images.wanted import WantedImage, is_built_in_image, is_wanted, used_images
 from shoal.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive, proc_fd_path_of
+from shoal.guest.archives.old_archives import delete_archives_of_deleted_layers, keep_while_running
 from shoal.guest.inputs import RunInputHash, sha256_of_values
 from shoal.guest.kernel.build import temporary_file_in_cache
 from shoal.guest.machine import BootConfig, GuestMachine
@@ -78,6 +79,8 @@ class ScenarioImageArchives:
     needs_group_0: bool = False
     """Whether a container's user may need the write permission of group 0. If so, file modes are kept."""
 
+    users: dict[str, str] = field(default_factory=dict)
+    """The USER of each pulled or built image, by the image's name in the project."""
     built: set[str] = field(default_factory=set)
     """The layers that the project's Dockerfiles have made."""
     notes: list[str] = field(default_factory=list)
@@ -162,7 +165,8 @@ def collect_scenario_images(
         for name in sorted(needed | later):
             try:
                 supplier.require(WantedImage(name))
-                identities[name] = engine.request_json("GET", f"/images/{quote(name)}/json")["Id"]
+                shown = engine.request_json("GET", f"/images/{quote(name)}/json")
+                identities[name], images.users[name] = shown["Id"], shown["Config"].get("User", "")
             except (EngineApiError, Unsupported) as error:
                 if name in needed:
                     raise Unsupported(str(error)) from None
@@ -178,6 +182,7 @@ def collect_scenario_images(
             else:
                 unpacker = _ImageUnpacker(engine, identity, boot, progress)
                 _pack_and_add_image(images, name, unpacker, pulled, is_built=identity in built)
+        delete_archives_of_deleted_layers(layer_stores_folder())
     return images
 
 
@@ -246,6 +251,7 @@ def _pack_and_add_image(
                 kind = "portable" if request.drops_umask else "undated"
             folder = store / layer.replace("sha256:", f"{kind}-")
             archive = get_or_create_cached_archive(folder, partial(unpacker.write_layer, request))
+            keep_while_running(folder)
             layers.append(_read_layer_id(archive))
             images.layers[layers[-1]] = archive
             if request.is_built:
