@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import shlex
+from collections.abc import Iterable
 from contextlib import suppress
 
 import click
@@ -11,6 +13,7 @@ from shoal.advice.suggestions import suggested_command
 from shoal.cli.in_container import compose_hosts
 from shoal.cli.output import print_next_step
 from shoal.cluster import lifecycle
+from shoal.cluster.directories import existing_cluster_directories, home, is_volatile
 from shoal.cluster.record import RECORDING, Cluster, ClusterError, cluster_directory_path, stopped_advice
 from shoal.cluster.simulated.recording import RECORDING_BYTES_MAX
 from shoal.cluster.stored_data import volume_names
@@ -40,8 +43,33 @@ def stop_and_report(cluster: Cluster) -> None:
         with suppress(OSError):  # the cluster must stop also if its terminal has been closed
             click.echo(f"Stopping cluster {name} and its containers ...", err=True)
     lifecycle.halt(name)
-    click.echo(f"Cluster {name} is stopped, and keeps its data: {stopped_advice(cluster)}.", err=True)
+    until = " for now" if is_volatile(cluster.directory) else ""
+    click.echo(f"Cluster {name} is stopped, and keeps its data{until}: {stopped_advice(cluster)}.", err=True)
+    warn_about_folders([name])
     suggest_unsetting_docker_host(name)
+
+
+def warn_about_folders(names: Iterable[str]) -> None:
+    """Warn about each of these clusters that a logout or a reboot deletes, or whose name is used twice."""
+    for name in names:
+        for number, directory in enumerate(existing_cluster_directories(name)):
+            if number:
+                click.echo(
+                    f"Warning: there is another cluster {name}, in {directory}. "
+                    f"Commands reach it with SHOAL_HOME={shlex.quote(str(directory.parent))}.",
+                    err=True,
+                )
+            if is_volatile(directory):
+                remedy = (
+                    f'Copy what you need with "docker cp": a new cluster goes to {home(name)}, which lasts'
+                )
+                if is_volatile(home(name)):
+                    remedy = "Choose another SHOAL_HOME for clusters that must last"
+                click.echo(
+                    f"Warning: a logout or a reboot deletes cluster {name} with its volumes, "
+                    f"because it lies in {directory.parent}. {remedy}.",
+                    err=True,
+                )
 
 
 def describe_deletion(name: str) -> str:

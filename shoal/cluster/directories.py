@@ -1,51 +1,103 @@
-"""Finds and makes the directories of the user's clusters."""
+"""Finds and makes the directories of the user's clusters.
+
+All clusters lie in $SHOAL_HOME, or else in ~/.local/state/shoal. Only if that path is too long for unix
+sockets, or does not outlast a logout, are there several folders. Then each name is looked up in all of them,
+and a new cluster goes to a folder that lasts.
+"""
 
 from __future__ import annotations
 
 import os
 import re
 import stat
+from contextlib import suppress
 from pathlib import Path
 
 from shoal.cluster.errors import ClusterError
 from shoal.cluster.locks import LOCK
+from shoal.machine import xdg
 
 ROOM_MIN_BYTES = 1 << 20
 NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,31}")
+LONGEST_NAME = "x" * 32
 NODES_MAX = 50
 SOCKET_PATH_BYTES_MAX = 107
 """The longest path of a unix socket on Linux (unix(7))."""
 
 
-def home() -> Path:
-    """Return the directory that holds all clusters: $SHOAL_HOME if set, and usually ~/.local/state/shoal."""
+def home(name: str = LONGEST_NAME) -> Path:
+    """Return the folder in which a new cluster of this name is created. By default, any name fits into it."""
     if configured := os.environ.get("SHOAL_HOME"):
         return Path(configured).absolute()
-    state = os.environ.get("XDG_STATE_HOME") or str(Path.home() / ".local/state")
-    chosen = Path(state) / "shoal"
-    if _has_room_for_sockets(chosen):
-        return chosen
-    # Releases up to 0.6.0 fell back on a directory that a reboot empties. It serves while it has clusters.
-    runtime = os.environ.get("XDG_RUNTIME_DIR")
-    former = Path(runtime) / "shoal" if runtime else Path(f"/tmp/shoal-{os.getuid()}")  # noqa: S108 - owner checked
-    if any(former.glob("*/cluster.json")):
-        return former
-    shorter = Path.home() / ".shoal"
-    return shorter if _has_room_for_sockets(shorter) else Path(f"/var/tmp/shoal-{os.getuid()}")  # noqa: S108 - likewise
+    for folder, longest in ((xdg.state_home() / "shoal", LONGEST_NAME), (Path.home() / ".shoal", name)):
+        if _has_room_for_sockets(folder / longest) and not is_volatile(folder):
+            return folder
+    return _own_folder_in("/var/tmp")  # noqa: S108 - the owner is checked
 
 
-def _has_room_for_sockets(folder: Path) -> bool:
-    longest = folder / ("x" * 32) / f"node-{NODES_MAX}/docker.sock"
-    return len(os.fsencode(longest)) <= SOCKET_PATH_BYTES_MAX
+def _own_folder_in(shared: str) -> Path:
+    return Path(shared, f"shoal-{os.getuid()}")
+
+
+def _has_room_for_sockets(directory: Path) -> bool:
+    return len(os.fsencode(directory / f"node-{NODES_MAX}/docker.sock")) <= SOCKET_PATH_BYTES_MAX
+
+
+def _volatile_folders() -> list[Path]:
+    """Return the folders that a logout or a reboot empties. Releases up to 0.6.0 put clusters there."""
+    return [xdg.runtime_directory(), Path(f"/run/user/{os.getuid()}"), _own_folder_in("/tmp")]  # noqa: S108
+
+
+def is_volatile(path: Path) -> bool:
+    """Return whether a logout or a reboot deletes this path."""
+    real, user_home = Path(os.path.realpath(path)), Path(os.path.realpath(Path.home()))
+    folders = (Path(os.path.realpath(folder)) for folder in _volatile_folders())
+    # Without a login manager, people set XDG_RUNTIME_DIR to their home directory, which nothing empties.
+    return any(real.is_relative_to(folder) and not user_home.is_relative_to(folder) for folder in folders)
+
+
+def _searched_folders() -> list[Path]:
+    """Return the folders in which this release or an earlier release creates clusters, the lasting first."""
+    usual, state = home(), xdg.state_home() / "shoal"
+    if os.environ.get("SHOAL_HOME") or usual == state:
+        return [usual]
+    *runtime_directories, in_tmp = _volatile_folders()
+    candidates = [
+        Path.home() / ".shoal",
+        usual,
+        state,
+        *(each / "shoal" for each in runtime_directories),
+        in_tmp,
+    ]
+    own: dict[tuple[int, int], Path] = {}
+    for folder in candidates:
+        with suppress(OSError):
+            status = folder.stat()
+            if status.st_uid == os.getuid():  # anybody can create a folder of that name in /tmp
+                own.setdefault((status.st_dev, status.st_ino), folder)
+    return list(own.values())
+
+
+def _holds_cluster(directory: Path) -> bool:
+    """Return whether a directory has a cluster, or what an interrupted deletion has left of it."""
+    return any(any(directory.glob(pattern)) for pattern in ("cluster.json", LOCK, "node-*/*"))
+
+
+def existing_cluster_directories(name: str) -> list[Path]:
+    """Return the directories of the clusters of this name. Commands use the first.
+
+    There can be several, because an earlier release does not see a cluster in a folder that it does not know.
+    """
+    return [folder / name for folder in _searched_folders() if _holds_cluster(folder / name)]
 
 
 def cluster_directory_path(name: str) -> Path:
-    """Return a cluster's directory. Raises ClusterError if the name is not allowed."""
+    """Return the directory that a cluster has, or would get. Raises ClusterError for an invalid name."""
     if not NAME.fullmatch(name):
         raise ClusterError(
             f'"{name}" cannot name a cluster: use at most 32 lower-case letters, digits, - and _'
         )
-    return home() / name
+    return next(iter(existing_cluster_directories(name)), home(name) / name)
 
 
 def make_private_directory(path: Path) -> None:
@@ -78,5 +130,6 @@ def is_disk_full(place: Path) -> bool:
 
 def cluster_names() -> list[str]:
     """Return the sorted names of the user's clusters, with those whose deletion was interrupted."""
-    files = (*home().glob("*/cluster.json"), *home().glob(f"*/{LOCK}"))
+    patterns = ("*/cluster.json", f"*/{LOCK}")
+    files = [path for folder in _searched_folders() for pattern in patterns for path in folder.glob(pattern)]
     return sorted({path.parent.name for path in files if NAME.fullmatch(path.parent.name)})

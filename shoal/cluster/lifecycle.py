@@ -26,9 +26,11 @@ from shoal.cluster.record import (
     ClusterError,
     cluster_directory_path,
     cluster_names,
+    home,
     load,
     require_running_cluster,
     stopped_advice,
+    upgrade_record,
 )
 from shoal.cluster.supervisor_client import check_restartable as check_restartable
 from shoal.cluster.supervisor_client import check_started
@@ -59,11 +61,12 @@ def claim_new_cluster(name: str) -> Iterator[None]:
 
     Raises ClusterError if the name belongs to a running or stopped cluster.
     """
-    record = cluster_directory_path(name) / "cluster.json"
+    record = home(name) / name / "cluster.json"
     while True:
         with claim_cluster_name(name):
             check_name_is_free(name)
-            if record.exists():  # of a first start that was killed, or of a temporary cluster
+            # These are the files of a first start that was killed, or of a temporary cluster.
+            if record.exists() or cluster_directory_path(name) != record.parent:
                 _delete_claimed(name)
                 continue
             try:
@@ -197,6 +200,7 @@ def halt(name: str) -> None:
     """Stop a cluster, whatever state it is in, and keep its data. Raises ClusterError."""
     with claim_cluster_name(name):
         end_processes(name, is_graceful=True)
+        upgrade_record(name)
         durable_files.sync_file_system(cluster_directory_path(name))
 
 
@@ -219,8 +223,9 @@ stop = delete
 
 @ignore_interrupts()
 def _delete_claimed(name: str) -> None:
+    directory = cluster_directory_path(name)
     end_processes(name, is_graceful=False)
-    delete_cluster_directory(cluster_directory_path(name))
+    delete_cluster_directory(directory)
 
 
 def restart(name: str, node: str) -> None:

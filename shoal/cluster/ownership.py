@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from shoal.cluster.locks import try_command_lock
-from shoal.cluster.record import ClusterTimedOut, cluster_directory_path, home, make_private_directory
+from shoal.cluster.record import ClusterTimedOut, cluster_directory_path, make_private_directory
 from shoal.machine import timeouts
 
 
@@ -19,9 +19,9 @@ def claim_cluster_name(name: str) -> Iterator[None]:
 
     The cluster's directory is created if it is missing, and is removed afterwards if it is empty.
     """
-    directory = cluster_directory_path(name)
     deadline = timeouts.Deadline(2 * timeouts.HANG_S, what=f'another command on cluster "{name}"')
     while not deadline.is_over():
+        directory = cluster_directory_path(name)  # it changes if the other command deletes the cluster
         make_private_directory(directory.parent)
         with suppress(FileNotFoundError):  # the other command has just deleted it
             make_private_directory(directory)
@@ -42,11 +42,12 @@ def reserve_temporary_cluster_name(purpose: str) -> str:
 
     The name is PURPOSE-PID, with a number appended if that is taken.
     """
-    make_private_directory(home())
     name, numbers = f"{purpose}-{os.getpid()}", itertools.count(2)
     while True:
+        directory = cluster_directory_path(name)
+        make_private_directory(directory.parent)
         try:
-            cluster_directory_path(name).mkdir(mode=0o700)
+            directory.mkdir(mode=0o700)
         except FileExistsError:
             name = f"{purpose}-{os.getpid()}-{next(numbers)}"
         else:

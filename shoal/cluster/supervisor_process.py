@@ -101,6 +101,7 @@ def _spawn_supervisor(
             env={
                 **os.environ,
                 MARKER: str(cluster.directory),
+                "SHOAL_HOME": str(cluster.directory.parent),
                 "PYTHONPATH": os.pathsep.join(sys.path),
                 "SSL_CERT_FILE": os.devnull,
                 "SHOAL_SSL_CERT_FILE": ssl.get_default_verify_paths().cafile or "",

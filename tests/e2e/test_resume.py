@@ -15,7 +15,6 @@ import pytest
 
 from shoal.cluster.address_blocks import preferred_block
 from shoal.cluster.processes import find_cluster_processes, identify_process
-from shoal.cluster.record import home
 from tests.support.crashes import crash, shut_down
 from tests.support.terminal import terminal
 from tests.support.waiting import wait_until
@@ -305,15 +304,3 @@ def test_the_tour_spares_her_cluster_and_a_crashed_run_is_cleaned_up(user):
     user("shoal up -d --hosts 1 --name demo; shoal stop --all")
     assert 'needs the name of your cluster "demo"' in user("! shoal demo")
     assert user("ls $SHOAL_HOME") == "demo"
-
-
-@pytest.mark.parametrize("length", [40, 80])
-def test_a_long_home_does_not_put_clusters_where_a_reboot_deletes_them(length, tmp_path, monkeypatch):
-    for variable in ("SHOAL_HOME", "XDG_STATE_HOME"):
-        monkeypatch.delenv(variable, raising=False)
-    monkeypatch.setenv("HOME", "/" + "h" * length)
-    monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path))
-    assert home().parent == (Path.home() if length == 40 else Path("/var/tmp"))
-    (tmp_path / "shoal/old").mkdir(parents=True)
-    (tmp_path / "shoal/old/cluster.json").touch()
-    assert home() == tmp_path / "shoal"

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any
 from shoal.advice.packages import install_command
 from shoal.linux import crun, namespaces
 from shoal.linux.root_advice import change_kernel
-from shoal.machine import timeouts
+from shoal.machine import timeouts, xdg
 
 from ...errors import TimedOut, Unavailable
 from ..keeper import user_ids
@@ -213,7 +213,7 @@ async def _launch_keeper(
             stdout=log,
             stderr=log,
             pass_fds=files,
-            env={"XDG_RUNTIME_DIR": f"/run/user/{os.geteuid()}", **os.environ},
+            env={**os.environ, "XDG_RUNTIME_DIR": str(xdg.runtime_directory())},
         )
     reply: dict[str, Any]
     try:

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import shlex
+
 import click
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.in_container import compose_hosts
 from shoal.cli.output import name_option, print_error
 from shoal.cli.stopping import describe_deletion, suggest_unsetting_docker_host
+from shoal.cluster.directories import existing_cluster_directories
 from shoal.cluster.lifecycle import delete
 from shoal.cluster.record import (
     ClusterError,
@@ -31,8 +34,10 @@ def command(everything: bool, name: str) -> int:
     shoal down --all
     """
     code = 0
-    for cluster_name in cluster_names() if everything else [name]:
+    for cluster_name in _name_of_each_cluster() if everything else [name]:
         try:
+            if not everything:
+                _check_name_is_unique(cluster_name)
             elsewhere = _is_remote_cluster(cluster_name)
             is_compose = compose_hosts.is_connected(cluster_name)
             report = describe_deletion(cluster_name)
@@ -56,6 +61,19 @@ def command(everything: bool, name: str) -> int:
             click.echo(report, err=True)
             suggest_unsetting_docker_host(cluster_name)
     return code
+
+
+def _name_of_each_cluster() -> list[str]:
+    """Return the names of all clusters. A name that is used in several folders is repeated."""
+    return [name for name in cluster_names() for _ in existing_cluster_directories(name)]
+
+
+def _check_name_is_unique(name: str) -> None:
+    """Raise ClusterError if several folders have a cluster of this name."""
+    directories = existing_cluster_directories(name)
+    if len(directories) > 1:
+        choices = " or ".join(f"SHOAL_HOME={shlex.quote(str(each.parent))}" for each in directories)
+        raise ClusterError(f'several clusters have the name "{name}": choose which to delete with {choices}')
 
 
 def _is_remote_cluster(name: str) -> bool:

@@ -12,12 +12,12 @@ from shoal.advice.suggestions import docker_env_command, suggested_command
 from shoal.cli.in_container import compose_hosts
 from shoal.cli.output import name_option, print_next_step, python_interpreter_option
 from shoal.cli.start_progress import ClusterStartProgress
-from shoal.cli.stopping import stop_and_report
+from shoal.cli.stopping import stop_and_report, warn_about_folders
 from shoal.cluster import stored_options
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import add_nodes, resume, start
 from shoal.cluster.processes import is_process_alive
-from shoal.cluster.record import Cluster, ClusterError, load
+from shoal.cluster.record import Cluster, ClusterError, cluster_names, load
 from shoal.cluster.stored_data import find_resumable_cluster
 from shoal.scenario.files.node_settings import announce_settings
 from shoal.web.address import serve_live_page_on_demand
@@ -139,6 +139,7 @@ def command(
         return
     stopped = find_resumable_cluster(name)
     cluster = _start_or_resume(requested, stopped, is_simulated=is_simulated)
+    warn_about_folders(cluster_names())
     if cluster.is_simulated:
         click.echo(
             f'Its time stands still between commands: "{suggested_command("wait 5s", name)}" moves it.',

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
+from shoal.machine import xdg
 from shoal.machine.cache import cache_folder
 
 LAYERS = """
@@ -19,10 +21,13 @@ content._layer_store_for_node(NodeConfig(name="node-1", directory=Path("node-1")
 """
 
 
-@pytest.mark.parametrize("value", ["", "relative"])
+@pytest.mark.parametrize("value", ["", "relative", "~/folder"])
 def test_only_an_absolute_path_counts(value, monkeypatch):
-    monkeypatch.setenv("XDG_CACHE_HOME", value)
+    for variable in ("XDG_CACHE_HOME", "XDG_STATE_HOME", "XDG_RUNTIME_DIR"):
+        monkeypatch.setenv(variable, value)
     assert cache_folder() == Path.home() / ".cache/shoal"
+    assert xdg.state_home() == Path.home() / ".local/state"
+    assert xdg.runtime_directory() == Path(f"/run/user/{os.geteuid()}")
 
 
 @pytest.mark.slow
