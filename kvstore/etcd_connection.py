@@ -93,6 +93,8 @@ class EtcdConnection:
         self.kv = rpc.KVStub(self._channel)
         self.lease = rpc.LeaseStub(self._channel)
         self.watch = rpc.WatchStub(self._channel)
+        self.cluster = rpc.ClusterStub(self._channel)
+        self.maintenance = rpc.MaintenanceStub(self._channel)
 
     async def call_idempotent(self, method: Callable[..., Any], request: object) -> Any:
         """Make a read-only or idempotent call, and return the response."""

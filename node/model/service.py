@@ -124,7 +124,7 @@ class TaskStatus(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class TaskRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The stored record of a swarm task. Only the swarm's leader writes it. Times are RFC 3339."""
+    """The stored record of a swarm task. Of all nodes, only the leader writes it. Times are RFC 3339."""
 
     id: str
     service: str
@@ -150,6 +150,8 @@ class TaskRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A replacement task stays "ready" until this time."""
     generic_resources: tuple[str, ...] = ()
     """What the scheduler has assigned to it: "ssd=2", "gpu=UUID1"."""
+    returns_to: str = ""
+    """After the whole cluster has stopped: the id of the node on which the slot's next task is to run."""
 
     @property
     def is_wanted(self) -> bool:

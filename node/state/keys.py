@@ -20,7 +20,7 @@ Each row below shows a key and what is stored under it:
     /shoal/v1/services/SERVICE              a service
     /shoal/v1/services_guard                the port chosen last; written again whenever the name or ports of
                                             a service change, so that two such changes conflict
-    /shoal/v1/tasks/TASK                    a task; only the leader writes it
+    /shoal/v1/tasks/TASK                    a task; only the leader writes it while any node runs
     /shoal/v1/task_status/TASK              the status that the task's node reports
     /shoal/v1/leader                        the manager that leads (under its lease)
     /shoal/v1/secrets/SECRET                a secret, sealed

@@ -1,4 +1,4 @@
-"""Reserves a block of loopback addresses, 127.0.K.0/24, for a new cluster.
+"""Reserves a block of loopback addresses, 127.0.K.0/24, for a cluster.
 
 A block is reserved by binding a socket in it; if that address is in use, the next block is tried. The
 cluster's processes inherit the socket, so the block is free again when all of them have exited.
@@ -16,7 +16,7 @@ import zlib
 from dataclasses import dataclass
 
 from shoal.advice.suggestions import DEFAULT_CLUSTER, suggested_command
-from shoal.cluster.record import BLOCKS_MAX, ETCD_CLIENT_PORT, ClusterError, used_address_blocks
+from shoal.cluster.record import BLOCKS_MAX, ETCD_CLIENT_PORT, Cluster, ClusterError, used_address_blocks
 
 NAMED_BLOCKS = range(1, 200)
 """The blocks that cluster names hash to. Higher blocks are left for temporary clusters."""
@@ -58,14 +58,14 @@ def reserve_address_block(
     raise ClusterError(f"another cluster uses the addresses 127.0.{wanted}.0/24: choose another --block")
 
 
-def reserve_stored_block(block: int) -> LoopbackSubnetReservation:
-    """Reserve the addresses of a cluster that resumes. Raises ClusterError."""
-    if (held := _try_lock_loopback_subnet(block)) is None:
-        raise ClusterError(
-            f"a cluster of another user or SHOAL_HOME now uses its addresses 127.0.{block}.0/24: "
-            "stop that cluster first"
-        )
-    return LoopbackSubnetReservation(block, held)
+def reserve_block_to_resume(cluster: Cluster, wanted: int | None) -> LoopbackSubnetReservation:
+    """Reserve addresses for a stopped cluster: its own if they are free, or else others. Raises ClusterError.
+
+    If the user has named a block, ``wanted``, only that block will do.
+    """
+    if wanted in (None, cluster.block) and (held := _try_lock_loopback_subnet(cluster.block)) is not None:
+        return LoopbackSubnetReservation(cluster.block, held)
+    return reserve_address_block(wanted, name=cluster.name)
 
 
 def preferred_block(name: str) -> int:

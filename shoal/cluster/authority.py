@@ -13,13 +13,13 @@ from __future__ import annotations
 
 import os
 import secrets
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 from shoal.advice.suggestions import suggested_certs_command
-from shoal.cluster.layout import etcd_address
+from shoal.cluster.layout import etcd_address, swarm_store_directory
 from shoal.cluster.record import AUTHORITY, BENCH, METRICS_PASSWORD, Cluster, ClusterError, etcd_member_name
 from shoal.kvstore.etcd_connection import SERVER_NAME
 from shoal.machine import durable_files
@@ -136,27 +136,47 @@ def create_credentials(cluster: Cluster, now: float) -> None:
     """Create the TLS certificates that a cluster lacks, and the password of its metrics endpoints.
 
     Each node, each etcd member and the `shoal` command gets a certificate, which is valid for as long as the
-    cluster's certificate authority. Raises ClusterError.
+    cluster's certificate authority. A cluster that moves gets them anew, for its new addresses.
+    Raises ClusterError.
     """
-    now -= CLOCK_BACK_S
     directory = cluster.certificate_directory
     assert directory is not None, "an insecure cluster has no certificates"
     subjects = []
     if not (directory / AUTHORITY).exists():
         write_private_files(cluster.directory, {METRICS_PASSWORD: secrets.token_urlsafe().encode()})
-        create_certificate_authority(directory, f"shoal {cluster.name}", now)
+        create_certificate_authority(directory, f"shoal {cluster.name}", now - CLOCK_BACK_S)
         subjects.append(CertificateSubject(BENCH, "client"))
-        for number in range(1, cluster.etcd_members + 1) if cluster.swarm else ():
-            # Members also check the source address of a call, which is 127.0.0.1 on loopback.
-            addresses = tuple(dict.fromkeys((etcd_address(cluster.block, number), "127.0.0.1")))
-            subjects.append(CertificateSubject(etcd_member_name(number), "store", (SERVER_NAME,), addresses))
+    if subjects or cluster.former_blocks:
+        subjects += _subjects_of_stores(cluster)
     for config in (entry.config for entry in cluster.nodes):
         # Until a node has started, a crash may have left only a part of its certificate.
-        if not (config.directory.exists() and (directory / config.name).exists()):
+        if cluster.former_blocks or not (config.directory.exists() and (directory / config.name).exists()):
             part = "manager" if config.role == "manager" else "worker"
             subjects.append(CertificateSubject(config.name, part, (), (config.underlay_address,)))  # type: ignore[arg-type]
+    issue_certificates(cluster, subjects, now)
+
+
+def _subjects_of_stores(cluster: Cluster) -> Iterator[CertificateSubject]:
+    blocks = (cluster.block, *cluster.former_blocks)  # members agree on a move at their former addresses
+    for number in range(1, cluster.etcd_members + 1) if cluster.swarm else ():
+        yield store_subject(etcd_member_name(number), *(etcd_address(block, number) for block in blocks))
+    for endpoint in cluster.formed:
+        yield store_subject(swarm_store_directory(cluster, endpoint).name, endpoint.partition(":")[0])
+
+
+def store_subject(name: str, *addresses: str) -> CertificateSubject:
+    """Return the subject of the certificate of an etcd member that listens at these loopback addresses."""
+    # Members also check the source address of a call, which is 127.0.0.1 on loopback.
+    return CertificateSubject(name, "store", (SERVER_NAME,), tuple(dict.fromkeys((*addresses, "127.0.0.1"))))
+
+
+def issue_certificates(cluster: Cluster, subjects: Iterable[CertificateSubject], now: float) -> None:
+    """Issue or replace certificates with a cluster's own authority. Raises ClusterError."""
+    assert cluster.certificate_directory is not None, "an insecure cluster has no certificates"
     for subject in subjects:
-        issue_certificate(directory, subject, now, AUTHORITY_DAYS, replace=True)
+        issue_certificate(
+            cluster.certificate_directory, subject, now - CLOCK_BACK_S, AUTHORITY_DAYS, replace=True
+        )
 
 
 def sync_credentials(cluster: Cluster) -> None:

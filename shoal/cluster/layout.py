@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -123,7 +123,7 @@ def build_cluster_record(options: ClusterOptions, block: int) -> Cluster:
         own_broker=options.broker is None
         and (not options.insecure or port_bind_error(etcd_address(block), MQTT_PORT) is None),
     )
-    check_ports_free(cluster, f", or choose other addresses with --block {(block + 1) % BLOCKS_MAX}")
+    check_ports_free(cluster)
     return cluster
 
 
@@ -150,6 +150,41 @@ def add_node_entries(cluster: Cluster, nodes: int, managers: int) -> None:
         else:
             own_settings = {key: getattr(planned.config, key) for key in PER_NODE_SETTINGS}
             cluster.nodes.append(NodeEntry(config=replace(cluster.nodes[0].config, **own_settings)))
+
+
+def move_to_block(cluster: Cluster, block: int) -> Cluster:
+    """Return a copy of a stopped cluster's record with the addresses 127.0.BLOCK.0/24.
+
+    The supervisor then changes the addresses in the cluster's other files (live/address_move.py).
+    """
+
+    def moved(address: str) -> str:
+        return address_in_block(address, [cluster.block], block)
+
+    nodes = []
+    for entry in cluster.nodes:
+        config = replace(
+            entry.config,
+            underlay_address=moved(entry.config.underlay_address),
+            store=tuple(map(moved, entry.config.store)),
+            broker=moved(entry.config.broker) if cluster.own_broker else entry.config.broker,
+            neighbors={
+                name: replace(neighbor, underlay_address=moved(neighbor.underlay_address))
+                for name, neighbor in entry.config.neighbors.items()
+            },
+        )
+        nodes.append(replace(entry, config=config))
+    former_blocks = sorted({*cluster.former_blocks, cluster.block} - {block})
+    formed = [moved(endpoint) for endpoint in cluster.formed]
+    return replace(cluster, block=block, former_blocks=former_blocks, nodes=nodes, formed=formed)
+
+
+def address_in_block(address: str, former_blocks: Iterable[int], block: int) -> str:
+    """Return an address or address:port in 127.0.BLOCK.0/24, if it lies in a former block; else unchanged."""
+    for former in former_blocks:
+        if address.startswith(prefix := f"127.0.{former}."):
+            return f"127.0.{block}.{address.removeprefix(prefix)}"
+    return address
 
 
 def settings_from_environment() -> dict[str, str]:
@@ -255,8 +290,17 @@ def swarm_store_directory(cluster: Cluster, endpoint: str) -> Path:
     return cluster.directory / f"swarm-{last_octet - FIRST_SWARM_STORE + 1}"
 
 
-def check_ports_free(cluster: Cluster, other_remedy: str = "") -> None:
+def etcd_data_directories(cluster: Cluster) -> list[Path]:
+    """Return the data directory of each etcd process of a live cluster."""
+    members = range(1, cluster.etcd_members + 1) if cluster.swarm else ()
+    directories = [etcd_directory(cluster, number) for number in members]
+    directories += [swarm_store_directory(cluster, endpoint) for endpoint in cluster.formed]
+    return [directory / "data" for directory in directories]
+
+
+def check_ports_free(cluster: Cluster) -> None:
     """Check that all ports are free. Raises ClusterError, which names the first that is not."""
+    other_remedy = f", or choose other addresses with --block {(cluster.block + 1) % BLOCKS_MAX}"
     if cluster.swarm:
         for number in range(1, cluster.etcd_members + 1):
             for port in (ETCD_CLIENT_PORT, ETCD_PEER_PORT):

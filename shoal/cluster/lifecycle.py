@@ -7,15 +7,22 @@ failed, are deleted without being asked for.
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Collection, Iterator
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from typing import Literal
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster import stored_data, stored_options
-from shoal.cluster.address_blocks import reserve_address_block, reserve_stored_block
+from shoal.cluster.address_blocks import reserve_address_block, reserve_block_to_resume
 from shoal.cluster.deletion import delete_cluster_directory
-from shoal.cluster.layout import ClusterOptions, build_cluster_record, check_node_ports_free, check_ports_free
+from shoal.cluster.layout import (
+    ClusterOptions,
+    build_cluster_record,
+    check_node_ports_free,
+    check_ports_free,
+    move_to_block,
+)
 from shoal.cluster.locks import try_command_lock
 from shoal.cluster.ownership import claim_cluster_name
 from shoal.cluster.processes import (
@@ -129,7 +136,8 @@ def _download_etcd(cluster: Cluster) -> None:
 def resume(options: ClusterOptions, given: Collection[str], progress: Progress) -> Cluster:
     """Start a stopped cluster on its data, and wait until all nodes are ready.
 
-    ``given`` names the options that the user has set. On failure, keep the cluster and raise ClusterError.
+    ``given`` names the options that the user has set. A change of its addresses or of its etcd is announced
+    on stderr. On failure, keep the cluster and raise ClusterError.
     """
     name = options.name
     with claim_cluster_name(name):
@@ -141,30 +149,63 @@ def resume(options: ClusterOptions, given: Collection[str], progress: Progress) 
         try:
             stored_data.check_data_opens(stored, cluster_directory_path(name))
             end_processes(name, is_graceful=False)  # such as an etcd that has outlived a crash
-            return _start_stored(stored, planned, progress)
+            planned.forget_processes()
+            planned.code = None
+            if planned.is_simulated:
+                return _start_stored(stored, planned, SIMULATED_SUPERVISOR, progress)
+            return _resume_live(stored, planned, options.block, progress)
         except ClusterError as error:
             raise stored_data.cannot_resume(name, error) from None
 
 
-def _start_stored(stored: Cluster, planned: Cluster, progress: Progress) -> Cluster:
+def _resume_live(stored: Cluster, planned: Cluster, wanted_block: int | None, progress: Progress) -> Cluster:
+    """Give a stopped live cluster its addresses and its etcd, say what has changed, and start it."""
+    from shoal.cluster.live.cluster_etcd import choose_etcd_to_resume  # most commands do not need it
+
+    reservation = reserve_block_to_resume(stored, wanted_block)
+    with reservation.held:
+        planned = move_to_block(planned, reservation.block)
+        check_ports_free(planned)
+        planned.etcd_program, etcd_notice = choose_etcd_to_resume(planned)
+        if planned.etcd_program is None:
+            _download_etcd(planned)  # for a later `docker swarm init`
+        if reservation.block != stored.block:
+            stored = _begin_move(stored, reservation.block, is_asked=wanted_block is not None)
+        if etcd_notice:
+            print(etcd_notice, file=sys.stderr)
+        return _start_stored(stored, planned, LIVE_SUPERVISOR, progress, reservation.held.fileno())
+
+
+def _begin_move(stored: Cluster, block: int, *, is_asked: bool) -> Cluster:
+    """Save and return a stopped cluster's record with other addresses. Raises ClusterError.
+
+    A start that fails may have changed some files, so it must not bring the former addresses back.
+    """
+    from shoal.cluster.live.address_move import check_can_move  # slow to import
+
+    check_can_move(stored)
+    moved = move_to_block(stored, block)
+    moved.forget_processes()
+    moved.save_record()
+    reason = "" if is_asked else ", which another cluster uses now,"
+    print(
+        f"Cluster {stored.name} moves from 127.0.{stored.block}.0/24{reason} to 127.0.{block}.0/24. "
+        f'"{suggested_command("status", stored.name)}" shows the new addresses of its hosts.',
+        file=sys.stderr,
+    )
+    return moved
+
+
+def _start_stored(stored: Cluster, planned: Cluster, module: str, progress: Progress, *held: int) -> Cluster:
     """Start a stopped cluster with the record ``planned``. If that fails, it gets its former record back."""
-    planned.forget_processes()
-    planned.code = None
-    with ExitStack() as reserved:
-        module, held = SIMULATED_SUPERVISOR, []
-        if not planned.is_simulated:
-            reservation = reserved.enter_context(reserve_stored_block(planned.block).held)
-            module, held = LIVE_SUPERVISOR, [reservation.fileno()]
-            check_ports_free(planned)
-            _download_etcd(planned)
-        record = stored.record_path.read_bytes()
-        try:
-            return start_supervisor(planned, module, progress, *held)
-        except BaseException:
-            # An added node that has started may be in the swarm already, so it must stay in the record.
-            if not any(entry.config.directory.exists() for entry in planned.nodes[len(stored.nodes) :]):
-                durable_files.replace_file(stored.record_path, record)
-            raise
+    record = stored.record_path.read_bytes()
+    try:
+        return start_supervisor(planned, module, progress, *held)
+    except BaseException:
+        # An added node that has started may be in the swarm already, so it must stay in the record.
+        if not any(entry.config.directory.exists() for entry in planned.nodes[len(stored.nodes) :]):
+            durable_files.replace_file(stored.record_path, record)
+        raise
 
 
 def add_nodes(options: ClusterOptions, given: Collection[str]) -> Cluster:

@@ -128,6 +128,13 @@ class NodeEntry(msgspec.Struct, kw_only=True):
         return self.state == "paused" or (self.process is not None and is_stopped_by_signal(self.process))
 
 
+class EtcdProgram(msgspec.Struct, frozen=True):
+    """An etcd binary, and the version that it had when it was chosen."""
+
+    path: Path
+    version: tuple[int, ...]
+
+
 class Cluster(msgspec.Struct, kw_only=True):
     """A cluster's nodes, processes and settings, as saved in its file cluster.json.
 
@@ -145,6 +152,10 @@ class Cluster(msgspec.Struct, kw_only=True):
     etcd_members: int = 1
     etcd: list[ProcessIdentity | None] = []
     """The process of each etcd member, or None while it is down. Empty until they are started."""
+    etcd_program: EtcdProgram | None = None
+    """The etcd that all stores run; None until a store has started, or if an older Shoal started them."""
+    former_blocks: list[int] = []
+    """Until a move to ``block`` is complete: the blocks whose addresses the cluster's files may have."""
     formed: list[str] = []
     """The address of each store that was started for `docker swarm init`."""
     lost_members: dict[int, float] = {}

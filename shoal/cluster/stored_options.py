@@ -62,6 +62,8 @@ def apply_options(stored: Cluster, options: ClusterOptions, given: Collection[st
 
 def changed_settings(stored: Cluster, planned: Cluster) -> dict[str, object]:
     """Return the settings of the nodes that differ between two records, with their new values."""
+    if stored.block != planned.block:  # its addresses are not settings of the user
+        stored = layout.move_to_block(stored, planned.block)
     before, after = asdict(stored.nodes[0].config), asdict(planned.nodes[0].config)
     return {key: value for key, value in after.items() if value != before[key] and key != "neighbors"}
 
@@ -80,7 +82,7 @@ def _check_shape(stored: Cluster, options: ClusterOptions, given: Collection[str
     if "etcd_members" in given and options.etcd_members != stored.etcd_members:
         fact = f"has --etcd-members {stored.etcd_members}"
         raise contradiction(name, fact, f"--etcd-members {options.etcd_members}")
-    if options.block not in (None, stored.block):
+    if options.block not in (None, stored.block) and not stored.is_stopped:
         raise contradiction(name, f"has the addresses 127.0.{stored.block}.0/24", f"--block {options.block}")
     if options.insecure and stored.tls:
         raise contradiction(name, "uses TLS", "--insecure")

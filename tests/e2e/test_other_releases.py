@@ -106,8 +106,8 @@ async def test_data_move_to_a_newer_etcd_and_never_back(lost, first_on_path, tmp
         wait_until(lambda: data_directory_version(etcd.member.data_directory) == (3, 4))
         for suite, version in (("trixie", (3, 5)), ("bookworm", (3, 4))):
             etcd.kill()
-            first_on_path(suite, "etcd-server", "etcd", version)
-            etcd.start()
+            binary = first_on_path(suite, "etcd-server", "etcd", version)
+            etcd.start(binary if version == (3, 5) else None)  # by itself, it would stay on 3.4
             await etcd.wait_ready()
             wait_until(lambda: data_directory_version(etcd.member.data_directory) == (3, 5))
             assert read_program_version(f"/proc/{etcd.pid}/exe")[:2] == (3, 5)

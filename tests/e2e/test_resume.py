@@ -138,7 +138,7 @@ def test_a_refused_command_changes_nothing_and_down_names_what_it_deletes(user):
         "up -d --simulated": "--simulated contradicts",
         "up -d --insecure": "--insecure contradicts",
         "up -d --etcd-members 3": "--etcd-members 3 contradicts",
-        "up -d --block 249": "--block 249 contradicts",
+        "up -d --block 250": "must be between 0 and 249",
         "up -d --seed 1": "seed=1 contradicts",
         "lab start 1": "belongs to no lab",
     }.items():
@@ -304,3 +304,32 @@ def test_the_tour_spares_her_cluster_and_a_crashed_run_is_cleaned_up(user):
     user("shoal up -d --hosts 1 --name demo; shoal stop --all")
     assert 'needs the name of your cluster "demo"' in user("! shoal demo")
     assert user("ls $SHOAL_HOME") == "demo"
+
+
+@long
+@pytest.mark.parametrize(("options", "ending"), [("", "stop"), ("--etcd-members 3 --insecure", "crash")])
+def test_a_cluster_resumes_beside_a_neighbor_and_a_task_finds_its_volume(options, ending, user, tmp_path):
+    user(f"""
+        shoal up -d --hosts 2 {options}
+        docker network create -d overlay --attachable app
+        docker service create -d --name ledger --constraint node.hostname==node-2 --network app \
+            --mount src=entries,dst=/data --restart-delay 0s \
+            alpine sh -c 'echo start >>/data/log; sync; exec sleep 9999'
+    """)
+    log = "on 2 exec $(on 2 ps -q -f name=ledger) cat /data/log"
+    user.sees(log, "start")
+    user("docker service update -d --constraint-rm node.hostname==node-2 ledger")
+    block = user.record()["block"]
+    ENDINGS[ending](user)
+    with terminal(tmp_path) as neighbor:
+        neighbor(f"shoal up -d --hosts 1 --name {user.name} --block {block} {options}")
+        assert "another cluster uses the addresses" in user(f"! shoal up -d --block {block}")
+        said = user("shoal up -d")
+        assert f"moves from 127.0.{block}.0/24, which another cluster uses now, to" in said
+        assert "settings have changed" not in said
+        user.sees(log, "start\nstart")
+        user("docker run --rm --network app alpine ping -c 1 tasks.ledger")
+        assert "node-2" not in neighbor(f"shoal etcdctl --name {user.name} get --prefix --keys-only /shoal/")
+    user(f"shoal stop; shoal up -d --block {block}")
+    user.sees(log, "start\nstart\nstart")
+    assert f"127.0.{block}.3" in user("shoal status")

@@ -1,56 +1,106 @@
-"""A cluster that an earlier release has started resumes whole. The release's own code comes from git."""
+"""Clusters last from release to release, in both directions. Each release's own code comes from git."""
 
 from __future__ import annotations
 
 import json
 import subprocess
 import sys
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
+from shoal.cluster.address_blocks import reserve_address_block
+from shoal.versions.stored_formats import CLUSTER
 from tests.promises.engine_api import until
 from tests.support.crashes import crash, shut_down
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(300), pytest.mark.usefixtures("docker_cli", "namespaces")]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
 
-RELEASES = {"0.5.0": "b9ef8d5d", "0.6.0": "1f18af39"}
+RELEASES = {
+    "0.2.0": "c56313d1",
+    "0.3.0": "8940870e",
+    "0.5.0.dev0": "2dfa2889",
+    "0.5.0": "b9ef8d5d",
+    "0.6.0": "1f18af39",
+    "0.7.0": "aa1a7e42",
+}
 WORK = """
 docker network create -d overlay --attachable app
 echo hush | docker secret create word -
 docker run --name once -v work:/data alpine sh -c 'echo thesis >/data/file; echo layer >/file; echo logged'
-docker service create -q --name web --secret word --network app --mode global alpine sleep 9999
+docker service create -d --name web --secret word --network app --mode global --restart-delay 0s \\
+    alpine sleep 9999
 docker run -d --name db --restart always --network app alpine sleep 9999
 docker network create last
 """
 IDENTITIES = """docker node ls -q; docker network ls -q; docker service ls -q; docker images -q mine
 docker network inspect -f '{{(index .IPAM.Config 0).Subnet}}' ingress app"""
 POOL = ["--set", 'default_addr_pool=["10.200.0.0/16"]']
-"""Those releases left ingress out of the pool, and a replay must do so, too."""
+"""Releases up to 0.6.0 left ingress out of the pool, and a replay must do so, too."""
 
 
-@pytest.mark.parametrize("release", RELEASES)
-@pytest.mark.parametrize(
-    ("option", "ending"), [("", "crash"), ("--no-swarm", "stop"), ("--simulated", "shutdown")]
-)
-def test_a_cluster_of_an_earlier_release_resumes(place, release, option, ending):
-    (source := place.path / "source").mkdir()
-    unpack = f"git archive {RELEASES[release]} shoal node kvstore labs deploy | tar -x -C {source}"
-    subprocess.run(["bash", "-o", "pipefail", "-c", unpack], cwd=Path(__file__).parents[2], check=True)
-    name = "old"
-    # No name leads to these addresses, so no other test takes them while the cluster is stopped.
-    block = 200 + 2 * list(RELEASES).index(release) + (ending == "stop")
-    addresses = POOL if option == "--simulated" else ["--block", str(block)]
-    place.environment |= {"SHOAL_CLUSTER": name, "SHOAL_NODE_LAYER_STORE": str(place.path / "layers")}
-    directory = place.path / "home" / name
-    subprocess.run(
-        [sys.executable, "-m", "shoal", "up", "-d", "--hosts", "2", *option.split(), *addresses],
-        cwd=source,
-        env=place.environment,
-        check=True,
-    )
+@pytest.fixture(scope="module")
+def run_release(tmp_path_factory):
+    """Give a function that runs the `shoal` command of a release."""
+    sources = tmp_path_factory.mktemp("releases")
+
+    def run(release, place, *words):
+        if not (source := sources / release).exists():
+            source.mkdir()
+            unpack = f"git archive {RELEASES[release]} shoal node kvstore labs deploy | tar -x -C {source}"
+            subprocess.run(
+                ["bash", "-o", "pipefail", "-c", unpack], cwd=Path(__file__).parents[2], check=True
+            )
+        command = [sys.executable, "-m", "shoal", *words]
+        return subprocess.run(command, cwd=source, env=place.environment, capture_output=True, text=True)
+
+    return run
+
+
+def test_the_up_of_every_earlier_release_spares_a_stopped_cluster(place, run_release):
+    place.unpack(RELEASES["0.2.0"])
+    place.shoal("stop")
+    place.shoal("up -d --simulated --hosts 1 --name crashed")
+    crash(place.path / "home/crashed")
+
+    def files():
+        return {path: path.read_bytes() for path in (place.path / "home").rglob("*") if path.is_file()}
+
+    before = files()
     try:
-        assert "boot_id" not in json.loads((directory / "cluster.json").read_text()), "today's code has run"
+        for release in RELEASES:
+            for words in (["--name", "old"], ["--name", "crashed", "--simulated"]):
+                done = run_release(release, place, "up", "-d", *words)
+                assert ("cannot be read" if release == "0.2.0" else "newer Shoal") in done.stderr, release
+                assert files() == before, release
+    finally:
+        place.shoal("down --all")
+
+
+@pytest.mark.usefixtures("docker_cli", "namespaces")
+@pytest.mark.parametrize(
+    ("release", "option", "ending", "has_neighbor"),
+    [
+        ("0.5.0", "--no-swarm", "stop", True),
+        ("0.6.0", "", "crash", False),
+        ("0.6.0", "--simulated", "shutdown", False),
+        ("0.7.0", "--etcd-members 3", "its own stop", True),
+        ("0.7.0", "--simulated", "its own stop", False),
+    ],
+)
+def test_a_cluster_of_an_earlier_release_resumes(place, run_release, release, option, ending, has_neighbor):
+    # No name leads to these addresses, so no other test takes them while the cluster is stopped.
+    block = 200 + list(RELEASES).index(release)
+    addresses = POOL if option == "--simulated" else ["--block", str(block)]
+    place.environment["SHOAL_NODE_LAYER_STORE"] = str(place.path / "layers")
+    directory = place.path / "home/old"
+    with ExitStack() as cleanup:
+        cleanup.callback(place.shoal, "down")
+        done = run_release(release, place, "up", "-d", "--hosts", "2", *option.split(), *addresses)
+        assert done.returncode == 0, done.stderr
+        record = json.loads((directory / "cluster.json").read_text())
+        assert record["format_version"] < CLUSTER.version, "today's code has run"
         select = place.shoal("env node-1")
 
         def sh(commands):
@@ -61,17 +111,22 @@ def test_a_cluster_of_an_earlier_release_resumes(place, release, option, ending)
         before = sh(IDENTITIES)
         if ending == "stop":
             place.shoal("stop")
+        elif ending == "its own stop":
+            assert run_release(release, place, "stop").returncode == 0
         elif ending == "crash":
             crash(directory)
         else:
             shut_down(directory, 5)
+        if has_neighbor:
+            cleanup.enter_context(reserve_address_block(block).held)
 
-        place.shoal("up -d")
+        said = place.python("shoal", "up", "-d").stderr
+        assert "2 hosts ready" in said
+        assert (f"moves from 127.0.{block}.0/24" in said) == has_neighbor
+        assert ("gets etcd 3." in said) == (option != "--simulated")
         assert sh(IDENTITIES) == before
         assert sh("docker logs once; docker cp once:/file - | tar -xO") == ["logged", "layer"]
         assert sh(f"docker run --rm -v work:/data {image} cat /data/file") == ["thesis"]
         sh("docker exec db true; docker run --rm --network app alpine ping -c 1 db")
         (task,) = until(lambda: sh("docker ps -q -f name=web"), "the service has its task again")
         assert sh(f"docker exec {task} cat /run/secrets/word") == ["hush"]
-    finally:
-        place.shoal("down")

@@ -30,10 +30,13 @@ ALSO_CALLED = {"amd64": "x86_64", "arm64": "aarch64"}
 
 
 class NodeEligibilityChecker:
-    """Checks which nodes can run a task. The result also holds for other tasks with the same spec."""
+    """Checks which nodes can run a task. The result also holds for other tasks with the same spec.
 
-    def __init__(self, task: TaskRecord, nodes: Nodes) -> None:
-        self._nodes = nodes
+    A paused node takes no new task, but takes a task that ``is_returning`` after the cluster has stopped.
+    """
+
+    def __init__(self, task: TaskRecord, nodes: Nodes, *, is_returning: bool = False) -> None:
+        self._is_ready = nodes.is_alive if is_returning else nodes.accepts_new_tasks
         self._service = task.service
         self._reserved = reservations(task)
         self._generic = reserved_resource_counts(self._reserved.generic_resources)
@@ -43,13 +46,13 @@ class NodeEligibilityChecker:
     def first_failing_filter(self, load: NodeLoad) -> str | None:
         """Return the name of the first filter that rejects a node; None if it can run the task."""
         placement, reserved = self._placement, self._reserved
-        if not self._nodes.accepts_new_tasks(load.node):
+        if not self._is_ready(load.node):
             return "ready"
         if reserved.nano_cpus > load.free_cpus or reserved.memory_bytes > load.free_bytes:
             return "resources"
         if self._generic and not load.has_generic_resources(self._generic):
             return "resources"
-        if placement.constraints and not meets_constraints(load.node, placement.constraints):
+        if not self.is_allowed_on(load):
             return "constraints"
         if placement.platforms and not any(_has_platform(load, wanted) for wanted in placement.platforms):
             return "platform"
@@ -58,6 +61,11 @@ class NodeEligibilityChecker:
         if placement.max_replicas and load.of_service[self._service] >= placement.max_replicas:
             return "replicas"
         return None
+
+    def is_allowed_on(self, load: NodeLoad) -> bool:
+        """Return whether a node meets the task's placement constraints."""
+        constraints = self._placement.constraints
+        return not constraints or meets_constraints(load.node, constraints)
 
     def explain_rejections(self, loads: Iterable[NodeLoad]) -> str:
         """Return a message that says why none of the given nodes can run the task.

@@ -42,4 +42,8 @@ class Nodes:
 
     def accepts_new_tasks(self, record: NodeRecord) -> bool:
         """Return whether a node can get new tasks."""
-        return record.availability == "active" and record.name in self._members
+        return record.availability == "active" and self.is_alive(record)
+
+    def is_alive(self, record: NodeRecord) -> bool:
+        """Return whether a node holds its lease."""
+        return record.name in self._members

@@ -201,6 +201,7 @@ class ServiceTaskPlanner:
                 state="pending", since=format_rfc3339(self.now), message="pending task scheduling"
             ),
             run_after=run_after,
+            returns_to=others[-1].returns_to if others else "",
         )
 
     @property

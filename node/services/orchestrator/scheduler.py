@@ -17,22 +17,25 @@ from .branches import PlacementSpreadTree
 from .draft import PendingTaskChanges
 from .filters import NodeEligibilityChecker
 from .node_load import NodeLoad
-from .task_facts import creation_time_sort_key, is_awaiting_scheduling
+from .task_facts import creation_time_sort_key, is_awaiting_scheduling, mounts_named_volume
 
 ASSIGNED = "scheduler assigned task to node"
 CONFIRMED = "scheduler confirmed task can run on preassigned node"
+VOLUME_IS_THERE = "waiting for {}, which has its volume ({}); drain that node to start without the volume"
 
 
 def place_tasks(draft: PendingTaskChanges) -> None:
     """Assign a node to every pending task, or record why none is suitable. Raises TransactionFull."""
-    groups: dict[tuple[str, int], list[TaskRecord]] = {}
-    for task in sorted(
+    pending = sorted(
         (task for task in draft.unassigned_tasks() if task.is_wanted), key=creation_time_sort_key
-    ):
-        groups.setdefault((task.service, task.specs), []).append(task)
-    if not groups:
+    )
+    if not pending:
         return
     loads, budget = _node_loads(draft), draft.context.budget(draft.view, draft.tasks_of_service)
+    groups: dict[tuple[str, int], list[TaskRecord]] = {}
+    for task in pending:
+        if not (task.returns_to and _return_to_former_node(task, loads, draft, budget)):
+            groups.setdefault((task.service, task.specs), []).append(task)
     for group in groups.values():
         _schedule_preassigned_tasks([task for task in group if task.node], loads, draft, budget)
         _spread_tasks([task for task in group if not task.node], loads, draft, budget)
@@ -50,6 +53,30 @@ def _node_loads(draft: PendingTaskChanges) -> Mapping[str, NodeLoad]:
             if (load := loads.get(task.node)) is not None and not is_awaiting_scheduling(task):
                 load.add_task(task, services.task_status(task), draft.context.now)
     return loads
+
+
+def _return_to_former_node(
+    task: TaskRecord, loads: Mapping[str, NodeLoad], draft: PendingTaskChanges, budget: FreeIpAddressBudget
+) -> bool:
+    """Assign a task to the node that its slot had before the cluster stopped, or let it wait for that node.
+
+    Return False if the task is to run elsewhere. A task with a named volume does so only if the user has
+    decided that: by draining or removing the node, or with a constraint.
+    """
+    load = loads.get(task.returns_to)
+    filters = NodeEligibilityChecker(task, draft.nodes, is_returning=True)
+    if load is None or load.node.availability == "drain" or not filters.is_allowed_on(load):
+        return False
+    if (failing := filters.first_failing_filter(load)) is None:
+        _assign_task_to_node(task, ASSIGNED, load, draft, budget)
+    elif mounts_named_volume(task):
+        reason = filters.explain_rejections([load])
+        _record_scheduling_error(task, VOLUME_IS_THERE.format(load.node.name, reason), draft)
+    elif failing == "ready" and not draft.nodes.is_lost(load.node.id):
+        _record_scheduling_error(task, f"waiting for {load.node.name} to start", draft)
+    else:
+        return False
+    return True
 
 
 def _spread_tasks(
@@ -110,7 +137,7 @@ def _assign_task_to_node(
 
     If one of the task's networks has no free IP address, the task stays unassigned, in the state "new".
     """
-    now, placed = draft.context.now, replace(task, node=load.node.id)
+    now, placed = draft.context.now, replace(task, node=load.node.id, returns_to="")
     if not budget.try_reserve_for_task(placed):
         if task.assigned.state != "new" or task.assigned.error:
             draft.write(

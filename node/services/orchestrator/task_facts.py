@@ -31,6 +31,12 @@ def is_awaiting_scheduling(task: TaskRecord) -> bool:
     return task.assigned.state in ("new", "pending")
 
 
+def mounts_named_volume(task: TaskRecord) -> bool:
+    """Return whether the task mounts a volume that outlives it."""
+    mounts = task.spec.container_spec.mounts if task.spec.container_spec is not None else ()
+    return any(mount.get("Type") == "volume" and mount.get("Source") for mount in mounts)
+
+
 def creation_time_sort_key(task: TaskRecord) -> tuple[float, int, str]:
     """Return a sort key for tasks: oldest first, then by slot."""
     return timestamp(task.created), task.slot, task.id

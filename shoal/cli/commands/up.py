@@ -54,7 +54,9 @@ from shoal.web.address import serve_live_page_on_demand
 )
 @click.option("--plugin-patience", "plugin_timeout_s", default=30.0, hidden=True)
 @click.option(
-    "--block", type=int, help="Use the addresses 127.0.BLOCK.0/24.  [default: depends on the cluster's name]"
+    "--block",
+    type=int,
+    help="Use the addresses 127.0.BLOCK.0/24. A stopped cluster moves there.  [default: depends on its name]",
 )
 @click.option(
     "--etcd-members",

@@ -145,16 +145,15 @@ class EtcdProcess:
         """The PID, or None if it is not running."""
         return self._process.pid if self._process is not None and self._process.poll() is None else None
 
-    def start(self) -> None:
+    def start(self, binary: Path | None = None, more_flags: Sequence[str] = ()) -> None:
         """Start etcd in a new session (setsid), so that it keeps running when the terminal closes.
 
+        By default, the binary is chosen for the member's data. ``more_flags`` override the usual flags.
         Raises EtcdFailed if no available etcd binary can open the member's data directory, or if the client
         port or the peer port is in use.
         """
         assert self.pid is None, f"etcd {self.member.name} runs already"
-        binary = choose_etcd_binary(
-            self.member.data_directory, downloads=False
-        ).path  # a supervisor must not wait for apt
+        binary = binary or choose_etcd_binary(self.member.data_directory, downloads=False).path
         for port in (self.member.client_port, self.member.peer_port):
             check_port_free(self.member.address, port)
         self.member.directory.mkdir(parents=True, exist_ok=True)
@@ -162,7 +161,7 @@ class EtcdProcess:
         environment = {name: value for name, value in os.environ.items() if not name.startswith("ETCD_")}
         with self.member.log_path.open("ab") as log:
             self._process = subprocess.Popen(  # noqa: S603 - no shell, and no user input
-                etcd_command_line(binary, self.member, self._cluster),
+                [*etcd_command_line(binary, self.member, self._cluster), *more_flags],
                 env=environment,
                 stdin=subprocess.DEVNULL,
                 stdout=log,

@@ -8,9 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import os
-import shutil
 import signal
-import sys
 import time
 from collections.abc import Callable
 from functools import partial
@@ -21,7 +19,6 @@ import msgspec
 
 from shoal.cluster.live import node_processes
 from shoal.cluster.processes import ProcessIdentity, fork, is_process_alive
-from shoal.cluster.record import Cluster, ClusterError
 from shoal.decoding import prepared
 from shoal.machine import timeouts
 from shoal.node.config import NodeConfig
@@ -46,24 +43,6 @@ class DeadNodeLeaseRevoker:
         """Register a newly started node, so that its etcd leases are revoked if it dies or is paused."""
         if process is not None:
             self._nodes[process] = config
-
-    def revoke_leases_of_last_run(self, cluster: Cluster) -> None:
-        """Revoke all leases in the stores of a cluster that resumes, before any node starts.
-
-        etcd renews all leases when it starts, so the dead nodes would stay members, and one of them the
-        leader, for more than a minute. Raises ClusterError.
-        """
-        from shoal.node.edge.held_leases import FOLDER
-
-        def revoke_in_child() -> int:
-            signal.set_wakeup_fd(-1)
-            self._in_child()
-            return asyncio.run(_revoke_all_leases(cluster))
-
-        if os.waitpid(fork(revoke_in_child), 0)[1]:
-            raise ClusterError("the store of its swarm cannot be used")
-        for entry in cluster.nodes:
-            shutil.rmtree(entry.config.directory / FOLDER, ignore_errors=True)
 
     def start_due_revocations(self) -> None:
         """Fork a child to revoke the leases of each dead or paused node. Call it after every SIGCHLD."""
@@ -113,47 +92,13 @@ class DeadNodeLeaseRevoker:
 async def _revoke_lease(config: NodeConfig, note: LeaseRevocationInfo, path: Path) -> None:
     from shoal.node.edge.held_leases import revoke
 
-    store = _open_store(config, note.store)
+    store = open_store_as_node(config, note.store)
     await revoke(store, note.lease, path)
     await store.close()
 
 
-async def _revoke_all_leases(cluster: Cluster) -> int:
-    """Revoke the leases in each store of a cluster. Return an exit code, and print the cause of a failure."""
-    from shoal.kvstore.errors import StoreError
-    from shoal.node.errors import NodeError
-
-    config = cluster.nodes[0].config
-    stores = [config.store] if cluster.swarm else []
-    stores += [(endpoint,) for endpoint in cluster.formed]
-    try:
-        for endpoints in stores:
-            await _revoke_leases_in_store(_open_store(config, endpoints))
-    except (StoreError, NodeError) as error:
-        print(error, file=sys.stderr)
-        return 1
-    return 0
-
-
-async def _revoke_leases_in_store(store: Store) -> None:
-    """Revoke each lease that holds a key, and close the store. Raises StoreError after a timeout."""
-    from shoal.kvstore.errors import StoreError
-    from shoal.node.state.keys import ROOT
-
-    deadline = timeouts.Deadline()
-    while True:
-        try:
-            for lease in {item.lease for item in (await store.list(ROOT)).items if item.lease}:
-                await store.revoke(lease)
-            break
-        except StoreError:  # its members may be electing a leader
-            if deadline.is_over():
-                raise
-            await asyncio.sleep(timeouts.STEP_S)
-    await store.close()
-
-
-def _open_store(config: NodeConfig, endpoints: tuple[str, ...]) -> Store:
+def open_store_as_node(config: NodeConfig, endpoints: tuple[str, ...]) -> Store:
+    """Return a client of a store, which shows the certificate of a node. Only a forked child may use it."""
     from shoal.kvstore.etcd import EtcdStore
     from shoal.node.edge.tls.credentials import load_node_credentials
 

@@ -10,6 +10,7 @@ import sys
 import time
 
 from shoal.cluster.layout import etcd_address, etcd_directory
+from shoal.cluster.live.cluster_etcd import etcd_binary_of_cluster
 from shoal.cluster.live.etcd import EtcdFailed, EtcdMember, EtcdProcess
 from shoal.cluster.processes import identify_process
 from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster, ClusterError, etcd_member_name
@@ -43,8 +44,9 @@ class EtcdMemberSupervisor:
 
     def start(self) -> None:
         """Start all members. Raises EtcdFailed."""
+        binary = etcd_binary_of_cluster(self._cluster)
         for process in self.processes:
-            process.start()
+            process.start(binary)
         self._update_cluster_record()
 
     def kill_member_temporarily(self, number: int, duration_s: float) -> None:
@@ -74,7 +76,7 @@ class EtcdMemberSupervisor:
         now = time.monotonic()
         for number in [number for number, at in self._due.items() if at <= now]:
             try:
-                self.processes[number - 1].start()
+                self.processes[number - 1].start(etcd_binary_of_cluster(self._cluster))
                 del self._due[number]
             except EtcdFailed as error:
                 print(f"member {number} of the store cannot start: {error}", file=sys.stderr, flush=True)

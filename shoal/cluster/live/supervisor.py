@@ -19,7 +19,6 @@ import gc
 import os
 import select
 import selectors
-import shutil
 import signal
 import sys
 import time
@@ -45,7 +44,6 @@ from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load
 from shoal.cluster.stored_data import has_data
 from shoal.linux.syscalls import pidfd_open
 from shoal.node.config import LanNeighborAddresses
-from shoal.node.edge.keeper.disk.fault_files import FAULTS
 from shoal.versions.code_digest import code_digest
 
 if TYPE_CHECKING:
@@ -98,11 +96,17 @@ class LiveClusterSupervisor:
         cluster, is_resuming = self.cluster, has_data(self.cluster.directory)
         if cluster.tls:
             create_credentials(cluster, time.time())
+        if cluster.former_blocks:
+            from shoal.cluster.live.address_move import complete_move  # slow to import
+
+            sync_credentials(cluster)
+            complete_move(cluster, self._close_inherited_descriptors)
         if self.store is not None:
             self.store.start()
             self.changes.signal_cluster_state_changed(cluster)
         self.swarm_stores.resume()
         import shoal.node.edge.process  # noqa: F401 - imported once, before the nodes are forked
+        from shoal.cluster.live.last_run import end_last_run
 
         if cluster.code is None:
             cluster.code = code_digest()  # while etcd starts
@@ -114,9 +118,7 @@ class LiveClusterSupervisor:
         gc.freeze()  # keeps imported objects shared after fork: the collector never writes to them
         gc.enable()
         if is_resuming:
-            self.leases.revoke_leases_of_last_run(cluster)
-            for faults in cluster.directory.glob(f"*/{FAULTS}"):
-                shutil.rmtree(faults)
+            end_last_run(cluster, self._close_inherited_descriptors)
         for entry in cluster.nodes:
             # In a cluster that has been used, other nodes may have left the swarm.
             self._fork_agent(entry, [entry] if is_resuming else cluster.nodes, is_resuming=is_resuming)

@@ -9,9 +9,9 @@ import shutil
 import time
 
 from shoal.cluster.layout import FIRST_SWARM_STORE, swarm_store_directory
+from shoal.cluster.live.cluster_etcd import etcd_binary_of_cluster
 from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
 from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster, ClusterError
-from shoal.kvstore.etcd_connection import SERVER_NAME
 
 SWARMS_MAX = 40
 
@@ -33,7 +33,7 @@ class PerSwarmEtcdSupervisor:
         """Start the etcd of each swarm that the cluster had when it stopped. Raises EtcdFailed."""
         for endpoint in self._cluster.formed:
             self._running[endpoint] = EtcdProcess(self._etcd_member(endpoint))
-            self._running[endpoint].start()
+            self._running[endpoint].start(etcd_binary_of_cluster(self._cluster))
 
     def start(self) -> str:
         """Start an empty etcd for a new swarm, and return its address. Raises ClusterError, EtcdFailed."""
@@ -45,21 +45,12 @@ class PerSwarmEtcdSupervisor:
             raise ClusterError(f"a cluster has at most {SWARMS_MAX} swarms: leave one of them first")
         shutil.rmtree(member.directory, ignore_errors=True)  # a crash may have interrupted its deletion
         if member.certificates is not None:
-            from shoal.cluster.authority import CLOCK_BACK_S, issue_certificate, sync_credentials
-            from shoal.node.edge.tls.x509 import AUTHORITY_DAYS, CertificateSubject
+            from shoal.cluster.authority import issue_certificates, store_subject, sync_credentials
 
-            assert self._cluster.certificate_directory is not None
-            subject = CertificateSubject(member.name, "store", (SERVER_NAME,), (member.address, "127.0.0.1"))
-            issue_certificate(
-                self._cluster.certificate_directory,
-                subject,
-                time.time() - CLOCK_BACK_S,
-                AUTHORITY_DAYS,
-                replace=True,
-            )
+            issue_certificates(self._cluster, [store_subject(member.name, member.address)], time.time())
             sync_credentials(self._cluster)
         process = EtcdProcess(member)
-        process.start()
+        process.start(etcd_binary_of_cluster(self._cluster))
         self._running[member.client_endpoint] = process
         self._update_cluster_record()
         return member.client_endpoint

@@ -37,13 +37,12 @@ def stopped_cluster(directory):
 @pytest.mark.parametrize(
     ("home_length", "name", "folder"),
     [
-        (34, "x" * 32, "~/.local/state/shoal"),
         (35, "x" * 32, "~/.local/state/shoal"),
         (36, "default", "~/.shoal"),
-        (48, "x" * 32, "~/.shoal"),
-        (49, "x" * 32, "var/tmp"),
-        (73, "default", "~/.shoal"),
-        (74, "default", "var/tmp"),
+        (47, "x" * 32, "~/.shoal"),
+        (48, "x" * 32, "var/tmp"),
+        (72, "default", "~/.shoal"),
+        (73, "default", "var/tmp"),
     ],
 )
 def test_a_new_cluster_has_room_for_its_sockets(home_length, name, folder, top, monkeypatch):

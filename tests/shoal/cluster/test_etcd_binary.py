@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from pathlib import Path
 
 import pytest
 
 from shoal.advice.packages import LinuxDistribution
+from shoal.cluster.layout import ClusterOptions, build_node_entries
 from shoal.cluster.live import etcd_binary
+from shoal.cluster.live.cluster_etcd import choose_etcd_to_resume, etcd_binary_of_cluster
 from shoal.cluster.live.etcd_binary import (
     EtcdFailed,
     choose_etcd_binary,
@@ -16,6 +19,8 @@ from shoal.cluster.live.etcd_binary import (
     install_instructions,
     wheel_program_path,
 )
+from shoal.cluster.live.versions import parse_version
+from shoal.cluster.record import Cluster, ClusterError, EtcdProgram
 from tests.support.real_etcd import etcdctl, running_etcd
 from tests.support.stand_ins import stand_in
 
@@ -104,3 +109,75 @@ def test_without_the_wheel_an_unsound_one_runs_but_no_ancient_one(on_path, monke
 )
 def test_the_remedy_names_no_package_that_is_too_old(system, words):
     assert words in install_instructions(system)
+
+
+@pytest.fixture
+def stopped(tmp_path, monkeypatch):
+    """Give a function that returns a stopped cluster, on whose data this version of etcd has run."""
+    wheel = stand_in(tmp_path / "wheel", "etcd", "etcd Version: 3.5.1")
+    monkeypatch.setattr(etcd_binary, "wheel_program_path", lambda name: wheel)
+
+    def make(text):
+        version = parse_version(text)
+        (database := tmp_path / "etcd/data/member/snap/db").parent.mkdir(parents=True)
+        database.write_bytes(b"\0\0\0clusterVersion%d.%d.0" % version[:2])
+        nodes = build_node_entries(ClusterOptions(settings={"internet": "false"}), 0)
+        program = EtcdProgram(tmp_path / "last/etcd", version)
+        return Cluster(
+            name="mine", directory=tmp_path, block=0, swarm=True, nodes=nodes, etcd_program=program
+        )
+
+    return make
+
+
+@pytest.mark.parametrize(
+    ("last", "installed", "chosen", "words"),
+    [
+        ("3.4.23", "3.5.16 3.4.23", "3.4.23", ""),
+        ("3.5.1", "3.6.5 3.4.23", "3.5.1", ""),
+        ("3.4.23", "3.4.30", "3.4.30", "it ran on etcd 3.4.23 before."),
+        ("3.4.23", "3.7.1 3.6.5 3.5.16", "3.5.16", "etcd 3.4 can no longer open its data"),
+        ("3.4.23", "3.5.2", "3.5.2", "can lose acknowledged writes"),
+        ("3.5.16", "3.7.1 3.6.5 3.4.23", "3.5.1", "can lose acknowledged writes"),
+        ("3.5.32", "3.7.1 3.6.5", "3.6.5", "etcd 3.5 can no longer open its data"),
+    ],
+)
+def test_a_resume_takes_an_etcd_that_supports_the_data_and_names_a_change(
+    last, installed, chosen, words, stopped, on_path
+):
+    on_path(*installed.split())
+    program, notice = choose_etcd_to_resume(stopped(last))
+    assert program.version == parse_version(chosen)
+    assert words in notice
+    assert (f"gets etcd {chosen} " in notice) == (chosen != last)
+
+
+@pytest.mark.parametrize(
+    ("last", "installed"), [("3.4.23", "3.6.5"), ("3.6.5", "3.7.1"), ("3.6.11", "3.8.0")]
+)
+def test_a_resume_is_refused_without_a_safe_etcd(last, installed, stopped, on_path):
+    on_path(installed)
+    with pytest.raises(ClusterError, match=f"put etcd {last[:3]} on your PATH") as raised:
+        choose_etcd_to_resume(stopped(last))
+    assert ("To move for good to etcd 3.5.1" in str(raised.value)) == (last == "3.4.23")
+
+
+def test_a_cluster_finds_its_etcd_from_another_shell_unless_a_stranger_has_put_it_there(
+    stopped, on_path, monkeypatch
+):
+    on_path()
+    cluster = stopped("3.5.16")
+    own = stand_in(cluster.etcd_program.path.parent, "etcd", "etcd Version: 3.5.16")
+    assert choose_etcd_to_resume(cluster) == (cluster.etcd_program, "")
+    if os.getuid():
+        monkeypatch.setattr(os, "getuid", lambda: 0)
+    else:
+        os.chown(own.parent, 1, 1)
+    assert choose_etcd_to_resume(cluster)[0].version == (3, 5, 1)
+
+
+def test_a_running_cluster_starts_no_member_with_a_replaced_etcd(stopped):
+    cluster = stopped("3.4.23")
+    stand_in(cluster.etcd_program.path.parent, "etcd", "etcd Version: 3.6.5")
+    with pytest.raises(EtcdFailed, match=r"runs etcd 3\.4\.23, but .* has version 3\.6\.5 now"):
+        etcd_binary_of_cluster(cluster)
