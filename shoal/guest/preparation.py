@@ -23,7 +23,12 @@ from shoal.guest.archives.built_in import pack_built_in_images
 from shoal.guest.archives.closed_folders import pack_mounted_files
 from shoal.guest.archives.cpio import CachedArchive, proc_fd_path_of
 from shoal.guest.archives.environment import VirtualEnvironment
-from shoal.guest.archives.mounts import GuestMountMapper, mounted_paths, paths_used_with_own_id
+from shoal.guest.archives.mounts import (
+    GuestMountMapper,
+    describe_writable_mounts,
+    mounted_paths,
+    paths_used_with_own_id,
+)
 from shoal.guest.dates import guest_clock_start_date
 from shoal.guest.inputs import RunInputHash, sha256_of_values
 from shoal.guest.kernel.build import find_or_build_kernel, temporary_file_in_cache
@@ -76,7 +81,7 @@ class PreparedGuestFiles:
             )
         except GuestExitedEarly as error:
             raise Unsupported(f"an image cannot be unpacked: {error}") from None
-        self.notes = tuple(self._images.notes)
+        self.notes = (*self._images.notes, *(describe_writable_mounts(project) if project else ()))
         self._python = scenario.settings.get("python") or sys.executable
         own_images = pack_built_in_images(self._images.built_in, Path(self._python), downloads=downloads)
         environment = None

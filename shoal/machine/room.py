@@ -1,10 +1,11 @@
-"""Measures the memory and the cores that this machine has free, within the limits of a container."""
+"""Measures the memory, disk space and cores that this machine has free, within the limits of a container."""
 
 from __future__ import annotations
 
 import asyncio
 import os
 import re
+import shutil
 import time
 from pathlib import Path
 
@@ -21,6 +22,11 @@ def available_memory_bytes() -> int:
     if (limit := read_proc_file(f"{CGROUP}/memory.max")).isdecimal():
         return min(available, int(limit) - _number_after("anon", f"{CGROUP}/memory.stat"))
     return available
+
+
+def free_disk_bytes(folder: Path) -> int:
+    """Return the free space on the disk of a folder, which need not exist yet."""
+    return shutil.disk_usage(next(path for path in (folder, *folder.parents) if path.exists())).free
 
 
 async def measure_idle_cores() -> float:

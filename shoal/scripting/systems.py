@@ -70,7 +70,9 @@ class ComposeAndTrafficMixin:
             raise_first_validation_error(
                 "compose", (reason for _, reason in project.find_scenario_errors(scenario))
             )
-            running = ComposeProjectRunner(project, testbed, session.note, output.warn_once)
+            running = ComposeProjectRunner(
+                project, testbed, session.note, output.warn_once, add_closing_note=output.warn_once
+            )
         except Unsupported as error:
             raise Refused(str(error)) from None
         for note in project.multi_host_notes(scenario):

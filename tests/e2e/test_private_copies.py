@@ -64,6 +64,7 @@ def sh(terminal):
     assert terminal.as_container(f"{STATE}; rm -r *") == before
     assert terminal("docker volume ls -q; on node-2 volume ls -q; docker ps -aq") == ""
     assert list(terminal.folder.glob("home/*play*/")) == []
+    terminal("rm -rf home/_kept")
 
 
 def test_all_services_share_the_copy_of_a_closed_folder_and_other_mounts_stay_real(sh):
@@ -84,7 +85,7 @@ def test_all_services_share_the_copy_of_a_closed_folder_and_other_mounts_stay_re
     for report in (sh.play(), sh("cat junit.xml")):
         assert "a private copy of ./data is mounted in backup, db" in report
         assert "backup can write to your real ./out" in report
-    sh("test -e app/out/file; test ! -e app/new")
+    sh("test -e app/out/file; test ! -e app/new; grep test home/_kept/new-*/file")
 
 
 @pytest.mark.long
@@ -188,3 +189,52 @@ def test_a_closed_folder_is_packed_for_the_guest_with_its_owner(sh):
         file.seek(0)
         assert b"%08X%08X%08X" % (0o40700, FIRST_ID + 998, FIRST_ID + 997) in file.read()
     assert sh.folder / "app/data/wal/1" in packed.files
+
+
+@pytest.mark.long
+def test_only_the_data_of_a_database_is_deleted(sh):
+    sh("cd app; mkdir redis store results; echo old | tee results/old store/old; truncate -s 2G redis/queue")
+    script = {"image": "redis:built-in", "command": ["sh", "/run.sh"]}
+    sh("cd app; echo 'redis-server --dir /store' >server; echo 'sleep 600' >tests")
+    sh.write(
+        {
+            "db": {"image": "redis:built-in", "volumes": ["./redis:/data", "./backups:/backups"]},
+            "other": {**script, "volumes": ["./server:/run.sh:ro", "./store:/store"]},
+            "tests": {**script, "volumes": ["./tests:/run.sh:ro", "./results:/results"]},
+        },
+        [
+            ("db", "redis-cli save; cp dump.rdb /backups; test $(du -k queue | cut -f1) -lt 100"),
+            ("other", "until redis-cli save; do sleep 0.1; done"),
+            ("tests", "echo new >/results/junit.xml; chown -R 7 /results"),
+        ],
+        place={"tests": "node-2"},
+    )
+    result = json.loads(sh("cd app; shoal play s.yaml --name default --json 2>/dev/null"))
+    files = "backups/dump.rdb redis/queue results/junit.xml results/old store/old"
+    assert sh("cd app; echo backups/* redis/* results/* store/*") == files
+    (kept,) = sh.folder.glob("home/_kept/*")
+    assert os.listdir(kept) == ["dump.rdb"]
+    assert f"lie in {kept} " in json.dumps(result)
+
+
+@pytest.mark.long
+def test_in_a_shared_data_folder_the_owner_tells_the_files_of_the_server(sh):
+    services = {
+        "db": {**SERVER, "volumes": ["./data:/var/lib/mysql"]},
+        "backup": {**IDLE, "volumes": ["./data:/d"]},
+    }
+    sh.write(services, [("db", "echo test >>/var/lib/mysql/rows"), ("backup", "cp /d/rows /d/backup")])
+    sh.play()
+    assert sh("ls home/_kept/*; cat home/_kept/*/backup").split() == ["backup", "mine", "test"]
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("needs_root")
+@pytest.mark.parametrize("target", ["/data/db", "/unknown"])
+def test_a_copy_that_would_fill_the_disk_is_refused(sh, target):
+    sh.write({"db": {**SERVER, "volumes": [f"./large:{target}"]}}, [("db", "true")], nodes=1)
+    sh("cd app; mkdir large small; fallocate -l 400M large/file")
+    play = "mount -t tmpfs -o size=400M none small; SHOAL_HOME=$PWD/small shoal play s.yaml"
+    said = sh(f"cd app; unshare -m sh -c '{play}; echo exit $?; find small -path \"*_kept/*\"'")
+    assert "it takes 400 MB, which would fill the disk" in " ".join(said.split())
+    assert said.endswith("exit 2")

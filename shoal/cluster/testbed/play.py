@@ -134,7 +134,8 @@ async def _open_testbed_and_play(
         LiveTestbed(name, observes=not measures_throughput(scenario), is_new=is_new) as testbed,
         beside(name, testbed),
     ):
-        return await play_there(testbed)
+        result = await play_there(testbed)
+    return replace(result, notes=(*result.notes, *testbed.closing_notes))
 
 
 async def play_on_testbed(
@@ -154,7 +155,9 @@ async def play_on_testbed(
         project = DeployableComposeProject.from_compose_model(
             model or read_model(scenario.compose_files, output.warn_once), scenario
         )
-        running = ComposeProjectRunner(project, testbed, output.log, output.warn_once)
+        running = ComposeProjectRunner(
+            project, testbed, output.log, output.warn_once, add_closing_note=testbed.closing_notes.append
+        )
         testbed.undo_first.append(running.compose_down)
         notes = list(project.multi_host_notes(scenario))
         scenario, start = (

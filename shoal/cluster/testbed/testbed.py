@@ -122,6 +122,8 @@ class LiveTestbed:
         """The Compose project whose new containers belong to this run."""
         self.undo_first: list[Callable[[], Awaitable[list[str]]]] = []
         """Extra cleanup callbacks, run once all nodes are up again. Each returns its error messages."""
+        self.closing_notes: list[str] = []
+        """What the cleanup adds to the notes of the run's result."""
         self.is_disposable = False
         """Whether Ctrl-C may end the cleanup, because it also removes the whole cluster."""
 

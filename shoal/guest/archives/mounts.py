@@ -76,6 +76,12 @@ def paths_used_with_own_id(project: ComposeProjectOnHosts, image_users: Mapping[
     return paths
 
 
+def describe_writable_mounts(project: ComposeProjectOnHosts) -> Iterator[str]:
+    """Yield a note if services can write to mounts, because no seed may change the input of the next one."""
+    if services := ", ".join(dict.fromkeys(bind.service for bind in binds_of(project) if bind.is_writable)):
+        yield f"the mounts of {services} are copies in the guest: to get written files, use shoal play"
+
+
 def _mount_source_fields(model: Mapping[str, Any]) -> Iterator[tuple[dict[str, str], str]]:
     """Yield the location of each mount's source path in a parsed Compose project, as (mapping, key).
 

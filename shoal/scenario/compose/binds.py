@@ -67,18 +67,31 @@ def binds_of(project: ComposeProjectOnHosts) -> list[Bind]:
     return binds
 
 
+def declared_data_folders(project: ComposeProjectOnHosts, service: str) -> tuple[str, ...]:
+    """Return the folders that the scenario's `data`, or else the service's label, declares as data."""
+    label = project.model["services"][service].get("labels", {}).get(DATA_LABEL, "")
+    return normalize_folder_paths(project.data.get(service, (*filter(None, label.split(":")),)))
+
+
+def declares_no_data(project: ComposeProjectOnHosts, service: str) -> bool:
+    """Return whether a service has `data: {NAME: []}` in the scenario, or else an empty label."""
+    is_declared = service in project.data or DATA_LABEL in project.model["services"][service].get(
+        "labels", {}
+    )
+    return is_declared and not declared_data_folders(project, service)
+
+
 def binds_of_data_folders(project: ComposeProjectOnHosts) -> Iterator[Bind]:
     """Yield the binds that are declared as data: by the scenario's `data`, or by their service's label."""
     for bind in binds_of(project):
-        label = project.model["services"][bind.service].get("labels", {}).get(DATA_LABEL, "")
-        folders = normalize_folder_paths(project.data.get(bind.service, (*filter(None, label.split(":")),)))
+        folders = declared_data_folders(project, bind.service)
         if bind.target in folders or (bind.is_writable and is_path_in_folders(bind.target, *folders)):
             yield bind
 
 
-def plan_copies(binds: Iterable[Bind]) -> list[PrivateCopy]:
-    """Return a copy for each source of these binds that does not lie in another one."""
-    sources = dict.fromkeys(bind.source for bind in binds)
+def plan_copies(paths: Iterable[Path]) -> list[PrivateCopy]:
+    """Return a copy for each of these paths that does not lie in another one."""
+    sources = dict.fromkeys(paths)
     outermost = (source for source in sources if sources.keys().isdisjoint(source.parents))
     return [
         PrivateCopy(f"shoal-copy-{number}", source, source.parent if os.path.isfile(source) else source)

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, ComposeProjectRunner
 from shoal.cluster.testbed.temporary import IDLE_PAUSE_S
 from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.scenario.compose.binds import Bind, binds_of
+from shoal.scenario.compose.binds import Bind
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.docker.set_up import set_up
 from shoal.scenario.play.run import Run
@@ -66,7 +66,9 @@ class Deployment:
     is_first_copy: bool
     tests_place: TestsPlace = field(default_factory=TestsPlace)
     real_binds: list[Bind] = field(default_factory=list)
-    """The mounts of the user's paths that have got no private copy."""
+    """The mounts of the user's paths that have got no private copy, or whose written files outlast it."""
+    copied_bytes: int = 0
+    """What the private copies of one start take on the disk."""
     _has_started: bool = False
 
     @asynccontextmanager
@@ -99,7 +101,9 @@ class Deployment:
         is_first, self._has_started = self.is_first_copy and not self._has_started, True
         log = self.output.log if is_first else _ignore
         warn = self.output.warn_once if self.is_first_copy else _ignore
-        running = ComposeProjectRunner(self.project, testbed, log, warn, builds=is_first)
+        running = ComposeProjectRunner(
+            self.project, testbed, log, warn, builds=is_first, add_closing_note=self.add_notes
+        )
         testbed.undo_first.append(running.compose_down)
         start = partial(start_with_tests_service, running, self.options.tester if is_first else "")
         try:
@@ -109,7 +113,8 @@ class Deployment:
             raise ExperimentsStopped(f"the project does not start: {error}", logs=logs) from None
         finally:
             self.add_notes(*running.notes)
-        self.real_binds = binds_of(running.project)
+        if copies := running.copies:
+            self.real_binds, self.copied_bytes = copies.binds_that_may_write_files(), copies.copied_bytes
         self.project = dataclasses.replace(self.project, idle=running.project.idle)
         self.scenario = replace(self.scenario, idle=running.project.idle)
 

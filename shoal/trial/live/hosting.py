@@ -14,6 +14,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
+from shoal.cluster.directories import home
 from shoal.cluster.engine_client import EngineApiError
 from shoal.cluster.record import ClusterError, cluster_directory_path, require_running_cluster
 from shoal.cluster.testbed.compose.runner import ComposeProgressLogger
@@ -24,7 +25,7 @@ from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
 from shoal.cluster.testbed.images.wanted import used_images
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.temporary import temporary_cluster
-from shoal.machine.room import available_memory_bytes, measure_idle_cores
+from shoal.machine.room import SAMPLE_S, available_memory_bytes, free_disk_bytes, measure_idle_cores
 from shoal.node.edge.sockets.internet import open_connection
 from shoal.node.edge.sockets.port_forwarding import TcpForwarder
 from shoal.scenario.compose.names import Model
@@ -90,7 +91,7 @@ class LiveHosting:
         self._first, self._clusters, self._free_at_start = first, clusters, free_bytes
         self._has_local_tests = bool(first.options.command) and not first.options.tester
         self._images = clusters.enter_context(closing(ImagesOfFirstCopy(first.cluster, first.project)))
-        self._copy_bytes = 0
+        self._copy_bytes, self._free_disk_at_start = 0, free_disk_bytes(home())
         self._further_count = 0
         self._began = time.time()
 
@@ -106,6 +107,11 @@ class LiveHosting:
         return next(iter(reasons), "")
 
     async def has_room(self) -> bool:
+        # A copy that is still starting has not filled its private copies of folders yet.
+        disk_bytes = self._free_disk_at_start - (1 + self._further_count) * self._first.copied_bytes
+        if min(disk_bytes, free_disk_bytes(home())) < self._first.copied_bytes + RESERVE_BYTES:
+            await asyncio.sleep(SAMPLE_S)  # the caller asks again at once
+            return False
         free_bytes = available_memory_bytes()
         self._copy_bytes = self._copy_bytes or max(COPY_BYTES_MIN, self._free_at_start - free_bytes)
         # A copy that is still starting has not taken its memory yet.

@@ -75,7 +75,7 @@ class FurtherCopies:
             if not task.cancelled():
                 task.result()
         if self._has_lacked_room and not self._tasks:
-            self._give_up(f"{ONE_COPY} this machine had no cores or memory to spare")
+            self._give_up(f"{ONE_COPY} this machine had no cores, memory or disk space to spare")
 
     async def _add_copies(self, shared: Shared, work: Work) -> None:
         start_s = max(shared.baseline.start_s.values(), default=0.0) + shared.baseline.took_s

@@ -116,7 +116,7 @@ async def test_a_further_copy_needs_idle_cores_and_as_much_memory_as_the_first(
     monkeypatch.setattr(hosting, "measure_idle_cores", mock.AsyncMock(return_value=idle_cores))
     monkeypatch.setattr(hosting, "available_memory_bytes", lambda: free_gib << 30)
     with ExitStack() as clusters:
-        assert await hosting.LiveHosting(mock.Mock(), clusters, 8 << 30).has_room() == has_room
+        assert await hosting.LiveHosting(mock.Mock(copied_bytes=0), clusters, 8 << 30).has_room() == has_room
 
 
 def published(*ports):
@@ -190,3 +190,14 @@ async def test_the_first_copy_keeps_its_network_and_can_get_its_real_folder_back
         live.release_first_copy()
         assert await touch("real") == network
     assert os.listdir(folder) == ["real"]
+
+
+async def test_a_further_copy_needs_room_for_its_private_copies(monkeypatch):
+    monkeypatch.setattr(hosting, "SAMPLE_S", 0)
+    monkeypatch.setattr(hosting, "measure_idle_cores", mock.AsyncMock(return_value=2))
+    monkeypatch.setattr(hosting, "available_memory_bytes", lambda: 7 << 30)
+    monkeypatch.setattr(hosting, "free_disk_bytes", lambda _: 5 << 30)
+    with ExitStack() as clusters:
+        for copied_gib, has_room in (2, True), (3, False):
+            first = mock.Mock(copied_bytes=copied_gib << 30)
+            assert await hosting.LiveHosting(first, clusters, 8 << 30).has_room() == has_room

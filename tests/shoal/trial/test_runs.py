@@ -87,7 +87,7 @@ def test_an_error_is_confirmed_while_no_other_copy_runs_tests(web, experiment, o
             "one after the other, because web can write to",
         ),
         ({"further_starts_max": 0}, "the disk is full"),
-        ({"room_from_s": math.inf}, "no cores or memory to spare"),
+        ({"room_from_s": math.inf}, "no cores, memory or disk space to spare"),
     ],
 )
 def test_one_copy_makes_all_experiments_and_says_why(keys, note):

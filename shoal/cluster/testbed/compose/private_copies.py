@@ -1,20 +1,29 @@
 """Gives databases and data folders a private copy of the user's folders that they mount.
 
-A copy is a volume of the run, so hosts share, watch and remove it like any other. A container fills it,
-because that has the rights of the project's containers, on whichever machine its host runs.
+A copy is a volume of the run, so hosts share, watch and remove it like any other. If it may get more than
+a database's data, its files lie in a folder that outlasts the run (kept_copies.py).
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import dataclasses
-import json
 import os
 import stat
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from shoal.cluster.testbed.compose.copy_containers import (
+    EMPTY,
+    FILL,
+    KEEP_WRITTEN,
+    CopyFailed,
+    request,
+    run_script,
+)
+from shoal.cluster.testbed.compose.kept_copies import KeptCopy
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.edge.keeper.source_paths import kind_of
 from shoal.node.edge.oci.limitations import describe_foreign_owner, is_foreign
@@ -26,36 +35,31 @@ from shoal.scenario.compose.binds import (
     plan_copies,
     with_copy,
 )
-from shoal.scenario.compose.names import NAME, PROJECT_LABEL
+from shoal.scenario.compose.data_mounts import DataMount
+from shoal.scenario.compose.names import NAME, PROJECT_LABEL, run_name
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.compose.volumes import Volume
-from shoal.scenario.docker.client import error_message, ok
+from shoal.scenario.compose.written_files import WrittenFiles
 from shoal.scenario.worlds.testbed import Unsupported
 
-POLL_S = 0.05
 VOLUME_LABEL = "com.docker.compose.volume"
-_COPY = """
-if [ -e /from ]; then cp -a /from/. /to || exit; fi
-for part; do [ -e "/to/$part" ] || mkdir -p "/to/$part" || exit; done
-"""
-"""The arguments are the parts that services mount. Like the source of a bind mount, they may be missing."""
-
-
-class _CopyFailed(Exception):
-    """A host could not fill a volume. The message is the error of the host or of `cp`."""
 
 
 class PrivateCopies:
-    """The copies of one deployment: those of the project's data folders, and of the binds ``databases``."""
+    """The copies of one deployment: those of the project's data folders, and of the mounts ``found``."""
 
     def __init__(
-        self, project: DeployableComposeProject, databases: Sequence[Bind], testbed: LiveTestbed
+        self, project: DeployableComposeProject, found: Sequence[DataMount], testbed: LiveTestbed
     ) -> None:
-        self._testbed, self._binds = testbed, binds_of(project)
+        self._testbed, self._binds, self._found = testbed, binds_of(project), found
         watched = [*binds_of_data_folders(project)]
-        self._copies = plan_copies([*watched, *databases])
-        self.shared_keys = [copy.key for copy in self._copies if not _binds_within(watched, copy)]
-        """The copies that all hosts share, as they would share the user's folder."""
+        self._copies = plan_copies([*(bind.source for bind in watched), *(mount.copied for mount in found)])
+        self._kept: dict[str, KeptCopy] = {}
+        self._filled: list[tuple[str, KeptCopy]] = []
+        """The kept copies that a host has begun to fill."""
+        self.shared_keys: list[str] = []
+        """The volumes that all hosts share, as they would share the user's folder."""
+        self.copied_bytes = 0
         model = project.model
         for copy in self._copies:
             # Other hosts cannot see a data folder, and covering a missing folder would create it.
@@ -66,17 +70,35 @@ class PrivateCopies:
                 if os.path.exists(copy.source) and not project.are_on_different_hosts((name, *owners))
             ]
             model = with_copy(model, copy, covered=covered)
+            if owners:
+                continue
+            if (rules := WrittenFiles(copy, found, self._binds)).is_only_data:
+                self.shared_keys.append(copy.key)
+            else:
+                self._kept[copy.key] = KeptCopy(rules)
         self.project = dataclasses.replace(project, model=model)
         """The project that mounts the copies."""
+
+    def binds_that_may_write_files(self) -> list[Bind]:
+        """Return the real mounts, and those of copies whose written files outlast the run."""
+        kept = [bind for copy in self._kept.values() for bind in _binds_within(self._binds, copy.rules.copy)]
+        of_servers = [mount.bind for mount in self._found if mount.data == mount.copied]
+        return [*binds_of(self.project), *(bind for bind in kept if bind not in of_servers)]
 
     def describe_copies(self) -> Iterator[str]:
         """Yield a note on each path that is copied."""
         for copy in self._copies:
-            services = ", ".join(dict.fromkeys(bind.service for bind in _binds_within(self._binds, copy)))
-            yield (
-                f"a private copy of {_short_path(copy.source)} is mounted in {services}, "
-                "and deleted after the run"
-            )
+            binds = [mount.bind for mount in self._found if mount.copied == copy.source]
+            binds = [bind for bind in self._binds if bind in binds or bind.source.is_relative_to(copy.source)]
+            fate = "and deleted after the run"
+            if kept := self._kept.get(copy.key):
+                fate = "and only the database's data in it is deleted after the run"
+                if kept.rules.unknown:
+                    fate = (
+                        f"because it may hold a database's data. Written files stay in {kept.folder.parent}"
+                    )
+            services = ", ".join(dict.fromkeys(bind.service for bind in binds))
+            yield f"a private copy of {_short_path(copy.source)} is mounted in {services}, {fate}"
         yield from self.describe_ownerless_copies()
 
     def describe_ownerless_copies(self) -> Iterator[str]:
@@ -94,56 +116,116 @@ class PrivateCopies:
         for source, services in writers.items():
             yield f"{', '.join(services)} can write to your real {_short_path(source)}, also during faults"
 
-    async def fill_volumes(self, node: str, volumes: Mapping[str, Volume]) -> None:
+    def kept_volumes(self, node: str) -> dict[str, Volume]:
+        """Return the definitions of the kept copies that a host mounts, for its Compose file."""
+        volumes: dict[str, Volume] = {}
+        for key, kept in self._kept.items():
+            if self._is_mounted_on(node, key) and self._is_on_this_machine(node):
+                options = {"type": "none", "o": "bind", "device": str(kept.folder).replace("$", "$$")}
+                volumes[key] = {"name": run_name(key), "driver_opts": options}
+            elif self._is_mounted_on(node, key):
+                volumes[key] = {"name": _lasting_volume(kept), "external": True}
+        return volumes
+
+    async def fill_volumes(self, node: str, volumes: dict[str, Volume]) -> None:
         """Create the copies that a host stores. ``volumes`` are those of its file. Raises Unsupported."""
         for copy in self._copies:
-            users, volume = self.project.services_mounting_volume(copy.key), volumes[copy.key]
-            is_link = "driver_opts" in volume  # to the copy on another host
-            if is_link or not any(node in self.project.hosts_of(name) for name in users):
-                continue
-            labels = {**volume.get("labels", {}), PROJECT_LABEL: NAME, VOLUME_LABEL: copy.key}
             try:
-                await self._request(
-                    node, "POST", "/volumes/create", {"Name": volume["name"], "Labels": labels}
-                )
-                await self._run_container(node, self._copying_container(node, copy, volume["name"]))
-            except (_CopyFailed, OSError) as error:
+                if self._is_mounted_on(node, copy.key):
+                    await self._fill(node, copy, volumes[copy.key])
+            except (CopyFailed, OSError) as error:
                 raise Unsupported(
-                    f"{', '.join(users)} cannot get a private copy of {_short_path(copy.source)}: "
-                    f"{_describe_unreadable_path(copy.source) or error}"
+                    f"{', '.join(self.project.services_mounting_volume(copy.key))} cannot get a private copy "
+                    f"of {_short_path(copy.source)}: {_describe_unreadable_path(copy.source) or error}"
                 ) from None
 
-    def _copying_container(self, node: str, copy: PrivateCopy, volume: str) -> dict[str, Any]:
-        mounts: list[dict[str, Any]] = [{"Type": "volume", "Source": volume, "Target": "/to"}]
-        if self._testbed.hosts[node].connections is not None or kind_of(copy.source) != "missing":
-            target = str("/from" / copy.source.relative_to(copy.root))
-            mounts.append({"Type": "bind", "Source": str(copy.source), "Target": target, "ReadOnly": True})
+    async def _fill(self, node: str, copy: PrivateCopy, volume: Volume) -> None:
+        kept, mounts = self._kept.get(copy.key), self._mount_of_original(node, copy)
+        if kept and self._is_on_this_machine(node):
+            if kept.folder.exists():  # another host has filled it
+                return
+            kept.create()
+            mounts += _mounts_of_kept(kept)
+        elif "driver_opts" in volume:  # a link to the copy on another host
+            return
+        else:
+            labels = {**volume.get("labels", {}), PROJECT_LABEL: NAME, VOLUME_LABEL: copy.key}
+            body = {"Name": volume["name"], "Labels": {} if kept else labels}
+            await request(self._testbed, node, "POST", "/volumes/create", body)
+            mounts.append({"Type": "volume", "Source": volume["name"], "Target": "/to"})
+        if kept:
+            self._filled.append((node, kept))
         parts = [str(bind.source.relative_to(copy.root)) for bind in _binds_within(self._binds, copy)]
-        return {
-            "Image": "alpine:built-in",
-            "Cmd": ["sh", "-c", _COPY, "sh", *parts],
-            "Tty": True,  # so that its log is plain text
-            "HostConfig": {"Mounts": mounts, "NetworkMode": "none", "Runtime": "crun"},
-        }
+        size_kb, _ = (await run_script(self._testbed, node, FILL, parts, mounts)).split()
+        self.copied_bytes += int(size_kb) << 10
+        if kept:
+            kept.is_filled = True
 
-    async def _run_container(self, node: str, body: Mapping[str, Any]) -> None:
-        created = json.loads(await self._request(node, "POST", "/containers/create", body))
-        path = f"/containers/{created['Id']}"
-        try:
-            await self._request(node, "POST", f"{path}/start")
-            # A large folder takes longer than a single request may.
-            while (state := json.loads(await self._request(node, "GET", f"{path}/json"))["State"])["Running"]:  # noqa: ASYNC110
-                await asyncio.sleep(POLL_S)
-            if state["ExitCode"]:
-                said = await self._request(node, "GET", f"{path}/logs?stdout=1&stderr=1&tail=1")
-                raise _CopyFailed(said.strip() or f"cp has ended with code {state['ExitCode']}")
-        finally:
-            await self._request(node, "DELETE", f"{path}?force=1")
+    async def hand_over_written_files(self) -> list[str]:
+        """Once the project is removed, return a note on each place where its written files are now."""
+        notes = []
+        while self._filled:
+            node, kept = self._filled.pop(0)
+            source = _short_path(kept.rules.copy.source)
+            whole = f"the private copy of {source}, with all that was written to it, lies in"
+            if not kept.is_filled:
+                await self._discard_partial_copy(node, kept)
+                continue
+            if not self._is_on_this_machine(node):
+                notes.append(f"{whole} the volume {_lasting_volume(kept)} of {node}")
+                continue
+            try:
+                moved, staying = await self._hand_over(node, kept)
+            except (CopyFailed, OSError) as error:
+                notes.append(f"{whole} {kept.folder}, because Shoal could not sort its files: {error}")
+                continue
+            if moved:
+                notes.append(
+                    f"files that were written to the private copy of {source} are now in your folder"
+                )
+            if staying:
+                notes.append(
+                    f"files that were written to the private copy of {source} may be a database's data, "
+                    f"so they have not changed your folder. They lie in {kept.folder} until you delete them"
+                )
+        return notes
 
-    async def _request(self, node: str, method: str, path: str, body: object = None) -> str:
-        if not ok(answer := await self._testbed.request(node, method, path, body)):
-            raise _CopyFailed(error_message(answer))
-        return answer.text
+    async def _discard_partial_copy(self, node: str, kept: KeptCopy) -> None:
+        with contextlib.suppress(CopyFailed, OSError):  # the run already reports why the copy has failed
+            if self._is_on_this_machine(node):
+                await run_script(self._testbed, node, EMPTY, (), _mounts_of_kept(kept))
+                kept.remove_empty_folders()
+            else:
+                await request(self._testbed, node, "DELETE", f"/volumes/{_lasting_volume(kept)}")
+
+    async def _hand_over(self, node: str, kept: KeptCopy) -> tuple[int, int]:
+        copy = kept.rules.copy
+        mounts = [*self._mount_of_original(node, copy), *_mounts_of_kept(kept)]
+        folders = [str(data.relative_to(copy.root)) for data in kept.rules.folders_told_by_owner()]
+        await run_script(self._testbed, node, KEEP_WRITTEN, folders, mounts)
+        return await asyncio.to_thread(kept.hand_over)
+
+    def _mount_of_original(self, node: str, copy: PrivateCopy) -> list[dict[str, Any]]:
+        if self._is_on_this_machine(node) and kind_of(copy.source) == "missing":
+            return []
+        target = str("/from" / copy.source.relative_to(copy.root))
+        return [{"Type": "bind", "Source": str(copy.source), "Target": target, "ReadOnly": True}]
+
+    def _is_mounted_on(self, node: str, key: str) -> bool:
+        return any(node in self.project.hosts_of(name) for name in self.project.services_mounting_volume(key))
+
+    def _is_on_this_machine(self, node: str) -> bool:
+        return self._testbed.hosts[node].connections is None
+
+
+def _mounts_of_kept(kept: KeptCopy) -> list[dict[str, Any]]:
+    places = {"/to": kept.folder, "/listing": kept.listing}
+    return [{"Type": "bind", "Source": str(source), "Target": target} for target, source in places.items()]
+
+
+def _lasting_volume(kept: KeptCopy) -> str:
+    """Return the name of a kept copy on another machine."""
+    return f"shoal-kept-{kept.stamp}"
 
 
 def _describe_unreadable_path(top: Path) -> str:

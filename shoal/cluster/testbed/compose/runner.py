@@ -43,13 +43,14 @@ from shoal.node.model.network import GATEWAY_BRIDGE
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
 from shoal.node.text import without_terminal_codes
-from shoal.scenario.compose.binds import Bind, binds_of
-from shoal.scenario.compose.databases import holds_database
+from shoal.scenario.compose.binds import binds_of, declares_no_data
+from shoal.scenario.compose.data_mounts import DataMount, find_data_mounts
 from shoal.scenario.compose.host_services import replica_definition_for_host
 from shoal.scenario.compose.idle import ALL_PROFILES
 from shoal.scenario.compose.names import NAME
 from shoal.scenario.compose.networks import subnets_of, subnets_overlap
 from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.scenario.compose.service_facts import COMPLETED, ServiceFacts
 from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.failure_facts import FailureFacts
@@ -58,7 +59,6 @@ from shoal.scenario.worlds.testbed import Unsupported, request_failure
 OUTPUT_LINES = 30
 """How many lines of a failed command are shown."""
 VARIABLE = re.compile(r"\$\$|\$\{?(\w+)")
-COMPLETED = "service_completed_successfully"
 
 
 Log = Callable[[str], None]
@@ -192,6 +192,7 @@ class ComposeProjectRunner:
 
     The removal deletes the project's volumes, but keeps its images. The callback ``log`` receives progress
     messages, and the callback ``warn`` receives warnings. Without ``builds``, it uses the earlier images.
+    During the removal, ``add_closing_note`` learns where the files are that were written to private copies.
     """
 
     def __init__(
@@ -202,8 +203,9 @@ class ComposeProjectRunner:
         warn: Callable[[str], None] = lambda _: None,
         *,
         builds: bool = True,
+        add_closing_note: Log = lambda _: None,
     ) -> None:
-        self._builds = builds
+        self._builds, self._add_closing_note = builds, add_closing_note
         self.project, self._testbed, self._log, self._warn = project, testbed, log, warn
         self._file = project.compose_file_for_hosts()
         self._volumes: dict[str, dict[str, Any]] = {}
@@ -214,6 +216,7 @@ class ComposeProjectRunner:
         """For the result: which of the user's folders are copied, and which are real."""
         self.copy_notes: list[str] = []
         """Those of the notes that are about copies."""
+        self.copies: PrivateCopies | None = None
         testbed.project = NAME
 
     def _compose_file_for(self, node: str, services: Mapping[str, Any] | None = None) -> str:
@@ -260,13 +263,14 @@ class ComposeProjectRunner:
             for name in self.project.services_to_build_on_host(node, dockerfiles) if self._builds else ():
                 self._log(f"Building {name} on {node}")
                 await self._run_compose(node, "build", name)
-        databases = await self._find_database_binds() if testbed.mounts_real_files else []
-        copies = PrivateCopies(self.project, databases, testbed)
+        found = await self._find_data_mounts() if testbed.mounts_real_files else []
+        self.copies = copies = PrivateCopies(self.project, found, testbed)
         self.project, self._file = copies.project, copies.project.compose_file_for_hosts()
         self._ownerless_copies = [*copies.describe_ownerless_copies()]
         # The first call has given the warnings.
         self._volumes = await volumes_by_host(self.project, testbed, lambda _: None, copies.shared_keys)
         for node, volumes in self._volumes.items():
+            volumes.update(copies.kept_volumes(node))
             await reject_existing_volumes(testbed, node, volumes)
             self._used.append(node)
             await copies.fill_volumes(node, volumes)
@@ -276,18 +280,13 @@ class ComposeProjectRunner:
         for note in self.notes:
             self._log(f"note: {note}")
 
-    async def _find_database_binds(self) -> list[Bind]:
-        """Return the binds of databases and brokers. `data: {db: []}` declares that a service has none."""
-        project = self.project
-        return [
-            bind
-            for bind in binds_of(project)
-            if bind.is_writable
-            and project.data.get(bind.service) != ()
-            and holds_database(
-                bind, project.model["services"][bind.service], await self._image_config(bind.service)
-            )
-        ]
+    async def _find_data_mounts(self) -> list[DataMount]:
+        """Return the mounts that hold, or may hold, the data of databases and brokers."""
+        binds = {}
+        for bind in binds_of(self.project):
+            if bind.is_writable and not declares_no_data(self.project, bind.service):
+                binds[bind] = ServiceFacts(self.project, bind.service, await self._image_config(bind.service))
+        return await asyncio.to_thread(find_data_mounts, binds)
 
     async def _image_config(self, service: str) -> Mapping[str, Any]:
         """Return the `Config` of a service's image, which is pulled if its host lacks it."""
@@ -416,4 +415,9 @@ class ComposeProjectRunner:
                 except ProjectStartFailed as error:
                     problems.append(str(error))
         volumes = {node: self._volumes[node] for node in self._used}
-        return problems + await remove_project(self._testbed, self._file["services"], volumes)
+        try:
+            return problems + await remove_project(self._testbed, self._file["services"], volumes)
+        finally:
+            for note in await self.copies.hand_over_written_files() if self.copies else ():
+                self._log(f"note: {note}")
+                self._add_closing_note(note)
