@@ -19,7 +19,7 @@ from pathlib import Path
 from shoal.node.model.access import is_path_in_folders
 from shoal.scenario.compose.binds import Bind
 from shoal.scenario.compose.databases import DATA_FOLDERS
-from shoal.scenario.compose.server_settings import OTHER_KIND
+from shoal.scenario.compose.server_settings import OTHER_KIND, Mark
 from shoal.scenario.compose.service_facts import NOT_DATA, ServiceFacts
 
 DATA_FILES = ("PG_VERSION", "WiredTiger", "appendonlydir", "ibdata1", "mnesia")
@@ -39,8 +39,8 @@ class DataMount:
     """The server's data, in or at ``copied``. None if Shoal cannot tell whether the mount has any."""
     own_files: tuple[str, ...] = ()
     """Patterns for all that the server writes into ``data``; empty if they are not known."""
-    marks: tuple[str, ...] = ()
-    """Without ``data``: if no name with one of these patterns appears, no server has used the mount."""
+    marks: tuple[Mark, ...] = ()
+    """Without ``data``: if no file with one of these marks appears, no server has used the mount."""
 
 
 def find_data_mounts(binds: Mapping[Bind, ServiceFacts]) -> list[DataMount]:
@@ -52,7 +52,7 @@ def find_data_mounts(binds: Mapping[Bind, ServiceFacts]) -> list[DataMount]:
 def _mounts_to_copy(bind: Bind, facts: ServiceFacts, known: Collection[Path]) -> list[DataMount]:
     """Decide on one bind. The data folders ``known`` get a copy anyway, also within this bind."""
 
-    def has_files(marks: Sequence[str], depth_max: int = sys.maxsize) -> bool:
+    def has_files(marks: Sequence[Mark], depth_max: int = sys.maxsize) -> bool:
         return bool(marks) and has_marked_files(bind.source, marks, depth_max, known)
 
     marks = (*DATA_FILES, *facts.kind.marks)
@@ -115,18 +115,30 @@ def _part_of_data_folder(bind: Bind, facts: ServiceFacts) -> str:
 
 
 def has_marked_files(
-    top: Path, marks: Sequence[str], depth_max: int = sys.maxsize, left_out: Collection[Path] = ()
+    top: Path, marks: Sequence[Mark], depth_max: int = sys.maxsize, left_out: Collection[Path] = ()
 ) -> bool:
-    """Return whether a name in a folder matches a pattern. A folder that is closed to the user counts too."""
-    names = itertools.islice(_names_in(top, depth_max, left_out), ENTRIES_MAX)
+    """Return whether a file in a folder has a mark. A folder that is closed to the user counts too."""
+    patterns = [mark for mark in marks if isinstance(mark, str)]
+    beginnings = tuple(mark for mark in marks if isinstance(mark, bytes))
+    entries = itertools.islice(_entries_in(top, depth_max, left_out), ENTRIES_MAX)
     try:
-        return any(matches_any(name, marks) for name in names)
+        return any(matches_any(entry.name, patterns) or _begins_with(entry, beginnings) for entry in entries)
     except PermissionError:
         return True
 
 
-def _names_in(top: Path, depth_max: int, left_out: Collection[Path]) -> Iterator[str]:
-    """Yield the names in a folder and below it, level by level."""
+def _begins_with(entry: os.DirEntry[str], beginnings: tuple[bytes, ...]) -> bool:
+    if not (beginnings and entry.is_file(follow_symlinks=False)):
+        return False
+    try:
+        with Path(entry).open("rb") as file:
+            return file.read(max(map(len, beginnings))).startswith(beginnings)
+    except FileNotFoundError:
+        return False
+
+
+def _entries_in(top: Path, depth_max: int, left_out: Collection[Path]) -> Iterator[os.DirEntry[str]]:
+    """Yield the entries in a folder and below it, level by level."""
     folders = collections.deque([(top, 1)])
     while folders:
         folder, depth = folders.popleft()
@@ -135,7 +147,7 @@ def _names_in(top: Path, depth_max: int, left_out: Collection[Path]) -> Iterator
         except (FileNotFoundError, NotADirectoryError):
             continue
         for entry in entries:
-            yield entry.name
+            yield entry
             if depth < depth_max and entry.is_dir(follow_symlinks=False) and Path(entry) not in left_out:
                 folders.append((Path(entry), depth + 1))
 

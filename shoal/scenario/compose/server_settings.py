@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TypeAlias
 
 from shoal.scenario.compose.binds import Bind
 from shoal.scenario.compose.deploy import Service
@@ -22,6 +23,9 @@ _SETTING = re.compile(
 )
 """Matches `--name value`, `name=value` and `name: value`. Matches may overlap, as a value can be a name."""
 
+Mark: TypeAlias = str | bytes
+"""A shell pattern for the name of a file, or the first bytes of a file that can have any name."""
+
 
 @dataclass(frozen=True, slots=True)
 class ServerKind:
@@ -31,8 +35,8 @@ class ServerKind:
     """The options, variables and keys that name the data directory, as ``read_settings`` spells them."""
     further_settings: tuple[str, ...] = ()
     """Those that put a part of the data elsewhere, such as the write-ahead log."""
-    marks: tuple[str, ...] = ()
-    """Patterns of names. Once the server has stored anything in a folder, the folder has one of them."""
+    marks: tuple[Mark, ...] = ()
+    """Once the server has stored anything in a folder, the folder has a file with one of these marks."""
     part_marks: tuple[str, ...] = ()
     """Those that mark a part of the data which no setting names, such as a tablespace."""
     own_files: tuple[str, ...] = ()
@@ -75,7 +79,7 @@ KINDS = {
     ),
     "redis": ServerKind(
         ("dir",),
-        marks=("*.rdb", "*.aof", "*.aof.manifest", "nodes.conf"),
+        marks=("*.rdb", "*.aof", "*.aof.manifest", "nodes.conf", b"REDIS00", b"*2\r\n$6\r\nSELECT"),
         own_files=_REDIS_FILES,
         file_settings=("appenddirname", "appendfilename", "cluster_config_file", "dbfilename"),
         uses_working_directory=True,

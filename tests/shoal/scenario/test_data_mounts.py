@@ -108,6 +108,7 @@ def copied(folder, services, idle=()):
         (service("redis", "out:/out", SCRIPT, **NEEDS), "out/junit.xml", ""),
         (service("redis", "d:/store", SCRIPT, depends_on={"job": {"condition": COMPLETED}}), "", "d?"),
         (service("redis", "d:/store", SCRIPT, **NEEDS), "d/dump.rdb", "d?"),
+        (service("redis", "d:/store", SCRIPT, **NEEDS), {"d/renamed": "REDIS0010"}, "d?"),
     ],
 )  # fmt: skip
 def test_declarations_and_files_decide(tmp_path, server, files, expected):

@@ -94,9 +94,7 @@ class PrivateCopies:
             if kept := self._kept.get(copy.key):
                 fate = "and only the database's data in it is deleted after the run"
                 if kept.rules.unknown:
-                    fate = (
-                        f"because it may hold a database's data. Written files stay in {kept.folder.parent}"
-                    )
+                    fate = f"because it may hold a database's data. The copy lies in {kept.folder.parent}"
             services = ", ".join(dict.fromkeys(bind.service for bind in binds))
             yield f"a private copy of {_short_path(copy.source)} is mounted in {services}, {fate}"
         yield from self.describe_ownerless_copies()
