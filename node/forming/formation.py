@@ -124,10 +124,12 @@ class SwarmLifecycle:
             node = self._new_node_record(identity, role, (self._lan_address, addresses.JOIN_PORT))
             self.participation.data_path.bind_swarm_port()
             await self.participation.enter_swarm(store, node, self.config.lease_s)
-        elif enrolment is not None and enrolment.lock:
-            self.swarm.outside = SwarmMembershipInfo(state="locked")
-        elif enrolment is not None and enrolment.node is not None:
+        elif enrolment is not None and enrolment.node is not None and not enrolment.lock:
             await self._enter_swarm(enrolment)
+        else:
+            self.participation.cache.is_present = False  # also if its configuration names a swarm
+            if enrolment is not None and enrolment.lock:
+                self.swarm.outside = SwarmMembershipInfo(state="locked")
 
     async def shut_down(self) -> None:
         """Stop the background work for the swarm when the node shuts down, without leaving the swarm."""

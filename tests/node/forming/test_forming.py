@@ -304,3 +304,26 @@ def test_users_choose_how_soon_a_silent_node_is_down() -> None:
         assert await nodes(world) == [("node-1", "ready", "leader"), ("node-2", "down", "")]
 
     play(scenario, nodes=2, swarm=False)
+
+
+def test_a_host_of_a_ready_made_swarm_starts_again_locked_or_outside() -> None:
+    async def scenario(world: World) -> None:
+        async def state_after_restart() -> str:
+            await settle(world)
+            await world.stop("node-1")
+            await world.start("node-1")
+            return (await ask(world, "node-1", "GET", "/info"))["Swarm"]["LocalNodeState"]
+
+        version = (await ask(world, "node-1", "GET", "/swarm"))["Version"]["Index"]
+        locked = {"EncryptionConfig": {"AutoLockManagers": True}}
+        await ask(world, "node-1", "POST", f"/swarm/update?version={version}", locked)
+        key = await ask(world, "node-1", "GET", "/swarm/unlockkey")
+        assert await state_after_restart() == "locked"
+        await ask(world, "node-1", "POST", "/swarm/unlock", key)
+        await settle(world)
+        assert await nodes(world) == [("node-1", "ready", "leader")]
+        await ask(world, "node-1", "POST", "/swarm/leave?force=1")
+        assert await state_after_restart() == "inactive"
+        await init(world)
+
+    play(scenario, nodes=1)
