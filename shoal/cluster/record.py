@@ -293,30 +293,6 @@ def load(name: str) -> Cluster | None:
     return cluster
 
 
-def upgrade_record(name: str) -> None:
-    """Rewrite a stopped cluster's record in today's format, if an earlier release has written it.
-
-    The `shoal up` of releases up to 0.6.0 deletes a stopped cluster, unless it cannot read the record.
-    Raises ClusterError.
-    """
-    path = cluster_directory_path(name) / "cluster.json"
-    try:
-        if not CLUSTER.is_older(path.read_bytes()):
-            return
-        cluster = load(name)
-    except (OSError, ClusterError):
-        return  # no release can read it
-    if cluster is not None and cluster.directory.resolve() == path.parent.resolve():
-        cluster.forget_processes()
-        try:
-            cluster.save_record()
-        except OSError as error:
-            raise ClusterError(
-                f'cluster "{name}" is stopped, but {path} cannot be written ({error.strerror}). Repeat '
-                f'"{suggested_command("stop", name)}", or an earlier Shoal can delete the cluster'
-            ) from None
-
-
 def _decode_path(kind: type, value: object) -> object:
     assert kind is Path, f"records hold no {kind}"
     return Path(str(value))

@@ -41,11 +41,11 @@ POOL = ["--set", 'default_addr_pool=["10.200.0.0/16"]']
 
 
 @pytest.fixture(scope="module")
-def run_release(tmp_path_factory):
-    """Give a function that runs the `shoal` command of a release."""
+def start_release(tmp_path_factory):
+    """Give a function that starts the `shoal` command of a release."""
     sources = tmp_path_factory.mktemp("releases")
 
-    def run(release, place, *words):
+    def start(release, place, *words):
         if not (source := sources / release).exists():
             source.mkdir()
             unpack = f"git archive {RELEASES[release]} shoal node kvstore labs deploy | tar -x -C {source}"
@@ -53,9 +53,15 @@ def run_release(tmp_path_factory):
                 ["bash", "-o", "pipefail", "-c", unpack], cwd=Path(__file__).parents[2], check=True
             )
         command = [sys.executable, "-m", "shoal", *words]
-        return subprocess.run(command, cwd=source, env=place.environment, capture_output=True, text=True)
+        return subprocess.Popen(command, cwd=source, env=place.environment, stderr=subprocess.PIPE, text=True)
 
-    return run
+    return start
+
+
+@pytest.fixture
+def run_release(start_release):
+    """Give a function that runs the `shoal` command of a release, and returns its messages."""
+    return lambda *arguments: start_release(*arguments).communicate()[1]
 
 
 def test_the_up_of_every_earlier_release_spares_a_stopped_cluster(place, run_release):
@@ -71,11 +77,23 @@ def test_the_up_of_every_earlier_release_spares_a_stopped_cluster(place, run_rel
     try:
         for release in RELEASES:
             for words in (["--name", "old"], ["--name", "crashed", "--simulated"]):
-                done = run_release(release, place, "up", "-d", *words)
-                assert ("cannot be read" if release == "0.2.0" else "newer Shoal") in done.stderr, release
+                said = run_release(release, place, "up", "-d", *words)
+                assert ("cannot be read" if release == "0.2.0" else "newer Shoal") in said, release
                 assert files() == before, release
     finally:
         place.shoal("down --all")
+
+
+def test_an_earlier_up_that_waits_in_a_terminal_spares_its_cluster_after_todays_stop(place, start_release):
+    with start_release("0.2.0", place, "up", "--nodes", "1", "--no-swarm") as waiting:
+        try:
+            assert any("Press Ctrl-C" in line for line in waiting.stderr)
+            place.shoal("stop")
+            assert "cannot be read" in waiting.stderr.read()
+            assert (place.path / "home/old/node-1/state.db").exists()
+        finally:
+            waiting.kill()
+            place.shoal("down")
 
 
 @pytest.mark.usefixtures("docker_cli", "namespaces")
@@ -97,8 +115,8 @@ def test_a_cluster_of_an_earlier_release_resumes(place, run_release, release, op
     directory = place.path / "home/old"
     with ExitStack() as cleanup:
         cleanup.callback(place.shoal, "down")
-        done = run_release(release, place, "up", "-d", "--hosts", "2", *option.split(), *addresses)
-        assert done.returncode == 0, done.stderr
+        said = run_release(release, place, "up", "-d", "--hosts", "2", *option.split(), *addresses)
+        assert "ready in" in said
         record = json.loads((directory / "cluster.json").read_text())
         assert record["format_version"] < CLUSTER.version, "today's code has run"
         select = place.shoal("env node-1")
@@ -112,7 +130,7 @@ def test_a_cluster_of_an_earlier_release_resumes(place, run_release, release, op
         if ending == "stop":
             place.shoal("stop")
         elif ending == "its own stop":
-            assert run_release(release, place, "stop").returncode == 0
+            assert "is stopped" in run_release(release, place, "stop")
         elif ending == "crash":
             crash(directory)
         else:
