@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter, defaultdict
 
 MAX_KIND_LENGTH = 120
 _MAX_NAME_LENGTH = 40
@@ -16,6 +17,7 @@ _SHORT_HUMP = re.compile(r"[A-Z][a-z]?(?![a-z])")
 _SERVICE = re.compile(r"([a-z][a-z0-9_]{0,23}\.){1,8}[A-Z][A-Za-z]{1,39}")
 _SCRIPT_COMMANDS = {"EVAL", "EVALSHA"}
 """They match each other, because Redis drivers send either for the same call."""
+_WILDCARDS = {"*", *_SCRIPT_COMMANDS}
 _ORIGIN = re.compile(r"^[A-Za-z]+://[^/]*/?")
 _TABLE_NAME = re.compile(r"[\w$.-]{1,64}")
 _GENERATED_PART = re.compile(r"(?<![a-z])(?=[a-f]*\d)[0-9a-f]{8,}|\d{3,}")
@@ -42,6 +44,35 @@ def matches_kind(pattern: str, kind: str) -> bool:
     if wanted == ["*"] or wanted == words:
         return True
     return 0 < len(wanted) <= len(words) and all(map(_matches_word, wanted, words))
+
+
+class KindCounter:
+    """Counts kinds, and finds those that match a pattern without looking at all of them."""
+
+    def __init__(self) -> None:
+        self._counts: Counter[str] = Counter()
+        self._kinds_with_part: defaultdict[str, list[str]] = defaultdict(list)
+
+    def add(self, kind: str) -> None:
+        """Count one more call of a kind."""
+        if kind not in self._counts:
+            for part in set(_parts_of(kind.lower())):
+                self._kinds_with_part[part].append(kind)
+        self._counts[kind] += 1
+
+    def count_matches(self, pattern: str) -> int:
+        """Return how many of the counted calls have a kind that `matches_kind` accepts."""
+        # An id in a path also matches a masked segment. Any other part must be in a matching kind.
+        ids = {part for word in pattern.split() if "/" in word for part in word.split("/") if _is_id(part)}
+        fixed = [
+            part.lower() for part in _parts_of(pattern) if part not in ids and part.upper() not in _WILDCARDS
+        ]
+        candidates = min((self._kinds_with_part[part] for part in fixed), key=len) if fixed else self._counts
+        return sum(self._counts[kind] for kind in candidates if matches_kind(pattern, kind))
+
+
+def _parts_of(kind: str) -> list[str]:
+    return kind.replace("/", " ").split()
 
 
 def _matches_word(pattern: str, word: str) -> bool:

@@ -8,7 +8,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from shoal.node.calls.kinds import matches_kind
+from shoal.node.calls.kinds import KindCounter, matches_kind
 from shoal.node.calls.protocols import traits_of
 from shoal.node.calls.traits import ProtocolTraits
 from shoal.node.model.call_protocols import CallProtocol
@@ -120,7 +120,7 @@ def _sites_of_run(
     calls = [call for call in run.calls if is_work(call)]
     totals = Counter((link_of(call), kind_of(call), run.tree.awaiting_parent_of(call)) for call in calls)
     turns: Counter[object] = Counter()
-    earlier_kinds: defaultdict[Link, Counter[str]] = defaultdict(Counter)
+    earlier_kinds: defaultdict[Link, KindCounter] = defaultdict(KindCounter)
     requests_with_write: set[Call] = set()
     sites: dict[_Place, CallSite] = {}
     for call in calls:
@@ -131,14 +131,13 @@ def _sites_of_run(
             turn = min(turns[link, kind, request], LOOP_TURNS if kind else UNREAD_TURNS)
         place = _Place(link, kind, site.parent, site.is_one_way, turn)
         if (link, kind) in regular and place not in sites:
-            earlier = earlier_kinds[link]
             sites[place] = replace(
                 site,
-                skip=sum(earlier[other] for other in earlier if matches_kind(kind or "*", other)),
+                skip=earlier_kinds[link].count_matches(kind or "*"),
                 follows_write=request in requests_with_write,
                 per_request=totals[link, kind, run.tree.awaiting_parent_of(call)],
             )
-        earlier_kinds[link][kind] += 1
+        earlier_kinds[link].add(kind)
         if request is not None and call.is_write and call.traits.tells_writes:
             requests_with_write.add(request)
     return sites

@@ -188,8 +188,11 @@ class _Planner:
     def _add_writes(self, link: CallGraphEdge, writes: Sequence[CallSite]) -> None:
         usual, between = self._baseline.usual, f"from {link.caller} to {link.callee}"
         seen = {usual.key_of(call) for run in usual.runs for call in run.calls if call.is_write}
+        sites_by_kind: dict[str, list[CallSite]] = {}
+        for site in writes:
+            sites_by_kind.setdefault(site.kind, []).append(site)
         for kind in sorted(kind for pair, kind in seen if pair == Link(link.caller, link.callee)):
-            sites = [site for site in writes if site.kind == kind]
+            sites = sites_by_kind.get(kind, [])
             if not sites:
                 self._leave_out(f"{kind} {between}", "not every run of the tests causes it")
             if more := sites[SITES_MAX:]:

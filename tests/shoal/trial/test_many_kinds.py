@@ -1,0 +1,54 @@
+"""The work for a baseline and a plan grows only linearly with the number of kinds of call."""
+
+import random
+import sys
+
+import pytest
+
+from shoal.node.calls.kinds import KindCounter, matches_kind
+from tests.shoal.trial.logs import call
+from tests.shoal.trial.test_sites import planned
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_kind_counter_counts_what_a_pattern_matches(seed):
+    rng, counter, kinds = random.Random(seed), KindCounter(), []
+    for _ in range(150):
+        path = "/" + "/".join(rng.choices(["a", "A", "b", "*", "17", ""], k=rng.randint(1, 3)))
+        words = [
+            rng.choice(["GET", "get", "EVAL", "EVALSHA", "*", ""]),
+            rng.choice([path, path, "t1", "a/b", ""]),
+        ]
+        kind = " ".join(words).strip()
+        assert counter.count_matches(kind) == sum(matches_kind(kind, other) for other in kinds), kind
+        counter.add(kind)
+        kinds.append(kind)
+
+
+def lines_run_for(verb, count):
+    calls = []
+    for number in range(count):
+        kind = f"{verb} /docs/" + "".join("ghijklmnop"[int(digit)] for digit in str(number))
+        began = number / count
+        calls += [
+            call(">web", kind, began, began + 0.9 / count),
+            call("web>db", kind, began, began + 0.5 / count),
+        ]
+    lines, earlier = 0, sys.gettrace()
+
+    def count_line(*_):
+        nonlocal lines
+        lines += 1
+        return count_line
+
+    sys.settrace(count_line)
+    try:
+        planned(*calls)
+    finally:
+        sys.settrace(earlier)
+    return lines
+
+
+@pytest.mark.parametrize("verb", ["GET", "POST"])
+def test_four_times_as_many_paths_take_four_times_the_work(verb):
+    assert lines_run_for(verb, 120) < 4.1 * lines_run_for(verb, 30)
