@@ -45,6 +45,9 @@ from shoal.trial.result import ExperimentResultRow, TryCommandResult
 from shoal.trial.runner import ExperimentRunner
 from shoal.trial.saved import scenario_of_finding
 
+FILES_FOLDER = "shoal-try-files"
+"""It lies beside the scenarios, which CI jobs publish, because no secret in these files is masked."""
+
 
 class ExperimentProgressPrinter:
     """Shows the progress of `shoal try` on stderr, with a line for each fault that has been tested.
@@ -167,6 +170,7 @@ class TryCommand:
         for accepted in self.runner.options.accepted:
             if not (recorder.known(accepted) or recorder.result.stopped):
                 recorder.add_notes(f"{accepted} is accepted, but this run has not found it")
+        self._save_named_files()
         result = self._with_saved_scenarios(recorder.result)
         again = " ".join([*self._assignments, suggested_command(known_secrets.shell_command(sys.argv[1:]))])
         *lines, last_line = try_report_lines(result)
@@ -178,6 +182,13 @@ class TryCommand:
             junit=lambda: as_junit(result),
             html=lambda: try_report_html(result, again),
         )
+
+    def _save_named_files(self) -> None:
+        recorder, folder = self.runner.recorder, self.scenario_folder.parent / FILES_FOLDER
+        for row in recorder.result.rows:
+            if row.is_bad or row.findings:
+                target = folder / _as_file_name(known_secrets.mask_text(row.name))
+                recorder.add_notes(*recorder.named_files.save_lost(row.output, target))
 
     def _with_saved_scenarios(self, result: TryCommandResult) -> TryCommandResult:
         files = {}
@@ -204,8 +215,7 @@ class TryCommand:
         container = next(iter(runner.project.containers_of(tester))) if tester else ""
         title = f"{runner.scenario.title}, {name}"
         scenario = scenario_of_finding(runner.scenario, runner.options, finding, title, container)
-        words = re.findall(r"[\w.-]+", name.replace("->", "to"))
-        file = self.scenario_folder / f"{'-'.join(words)}.yaml"
+        file = self.scenario_folder / f"{_as_file_name(name)}.yaml"
         text = self.writer.save_scenario(scenario, file, is_compact=True)
         if text is None:
             return {}
@@ -216,3 +226,7 @@ class TryCommand:
             flags += " --no-local-images"
         play = suggested_command(f"play {shlex.quote(str(file))}{flags}")
         return {"scenario": str(file), "again": " ".join([*assignments, play])}
+
+
+def _as_file_name(name: str) -> str:
+    return "-".join(re.findall(r"[\w.-]+", name.replace("->", "to")))

@@ -21,7 +21,7 @@ def bytes_writable_without_allocating(fd: int, offset: int, length: int) -> int:
     if allocated >= size:
         return max(0, min(length, allocated - offset))
     try:
-        extents = _data_extents(fd)
+        extents = data_extents(fd)
     finally:
         os.lseek(fd, position, os.SEEK_SET)
     reserved, reached = max(0, allocated - sum(end - start for start, end in extents)), offset
@@ -34,7 +34,7 @@ def bytes_writable_without_allocating(fd: int, offset: int, length: int) -> int:
     return max(0, min(length, reached - offset))
 
 
-def _data_extents(fd: int) -> list[tuple[int, int]]:
+def data_extents(fd: int) -> list[tuple[int, int]]:
     """Return the (start, end) byte offsets of each part of a sparse file that holds data."""
     extents: list[tuple[int, int]] = []
     end = 0

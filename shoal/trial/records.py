@@ -205,6 +205,8 @@ class Waited:
     was_shielded: bool = False
     """Whether the caller could not learn that its own caller had left."""
     is_still_waiting: bool = False
+    shortened_to_s: float = 0.0
+    """How long Shoal has watched the wait, if a further copy has already watched it for `--outage`."""
     has_retried_unseen: bool = False
     """Whether it has repeated the write only after the tests had given up."""
 

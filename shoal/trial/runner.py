@@ -15,7 +15,7 @@ from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.schema import model
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.findings import NotTested
-from shoal.trial.judge.conclusions import Judgement
+from shoal.trial.judge.conclusions import Judgement, Measured
 from shoal.trial.judge.programs import missing_restart_policy
 from shoal.trial.judge.recorder import ResultRecorder
 from shoal.trial.options import ExperimentProgressListener, TryCommandOptions
@@ -30,6 +30,7 @@ from shoal.trial.stage.fault_free import RUN_S_MAX, measure_baseline, wait_until
 from shoal.trial.stage.final_check import checked_stage
 from shoal.trial.stage.further_copies import FurtherCopies
 from shoal.trial.stage.probes import choose_tests
+from shoal.trial.stage.repeats import Repeats
 from shoal.trial.stage.stage import ExperimentsStopped, Inconclusive, Stage
 from shoal.trial.stage.turns import Turns
 from shoal.trial.worker import CopyWorker
@@ -55,8 +56,10 @@ class ExperimentRunner:
         try:
             async with AsyncExitStack() as running:
                 further = FurtherCopies(hosting, self.options, self.recorder)
-                first = await self._prepare_first_copy(hosting, further, running)
+                first = await self._prepare_first_copy(hosting, running)
+                await further.prepare(first)
                 await further.work_beside(first, partial(self._work_on, may_postpone=True))
+                await self._work_on(first, may_postpone=True)  # what the last checks of views have left
                 await self._repeat_postponed(first)
         except (ExperimentsStopped, Inconclusive) as error:
             self.recorder.update(stopped=str(error))
@@ -68,9 +71,7 @@ class ExperimentRunner:
                 self.recorder.add_row(judgement.row)
             self.recorder.update(lasted_s=round(self.recorder.elapsed_s, 1))
 
-    async def _prepare_first_copy(
-        self, hosting: Hosting, further: FurtherCopies, running: AsyncExitStack
-    ) -> ProjectCopy:
+    async def _prepare_first_copy(self, hosting: Hosting, running: AsyncExitStack) -> ProjectCopy:
         options, say = self.options, self._progress.show_progress
         start = partial(checked_stage, hosting.start_first_copy, self.recorder)
         stage = await running.enter_async_context(start())
@@ -85,17 +86,18 @@ class ExperimentRunner:
             )
         run_tests = partial(stage.run_tests, tests, RUN_S_MAX)
         first = await wait_until_tests_pass(stage, run_tests, options, say)
-        second = await further.run_tests_isolated(stage, run_tests, first)
-        baseline = await measure_baseline(stage, tests, options, first, second)
+        baseline = await measure_baseline(stage, tests, options, first)
         experiments = self._plan(stage, baseline)
         if doubt := baseline.usual.runs[-1].doubt:
             say(f"Warning: {doubt}. No error counts while that lasts; its experiment is repeated")
         self.recorder.set_plan([experiment.name for experiment in experiments])
+        schedule = Schedule(experiments, baseline.took_s, options.outage_s)
         shared = Shared(
             options=options,
             baseline=baseline,
             recorder=self.recorder,
-            schedule=Schedule(experiments, baseline.took_s, options.outage_s),
+            schedule=schedule,
+            repeats=Repeats(schedule, self.recorder),
             turns=Turns(baseline.took_s + HANG_S),
             say=say,
         )
@@ -133,13 +135,9 @@ class ExperimentRunner:
         if options.replayed is not None:
             return experiments_to_replay(options.replayed, plan.experiments)
         tried = {experiment.site.link for experiment in plan.experiments if experiment.site}
-        for site in baseline.usual.sites:
-            if site.link in tried:
-                recorder.measure(site)
-        for name in unseen:
-            recorder.add_gap(NotTested(f"the calls of {name}", "it uses its host's network"))
-        for gap in plan.not_tested:
-            recorder.add_gap(gap)
+        recorder.add_measurements(Measured(site, {}) for site in baseline.usual.sites if site.link in tried)
+        recorder.add_gaps(NotTested(f"the calls of {name}", "it uses its host's network") for name in unseen)
+        recorder.add_gaps(plan.not_tested)
         return plan.experiments
 
     async def _work_on(self, copy: ProjectCopy, *, may_postpone: bool) -> None:
@@ -147,10 +145,9 @@ class ExperimentRunner:
         await CopyWorker(copy, may_begin, self._postponed, may_postpone=may_postpone).work()
 
     async def _repeat_postponed(self, first: ProjectCopy) -> None:
-        if self._postponed:
-            shared = first.shared
-            shared.schedule = Schedule([*self._postponed], shared.baseline.took_s, self.options.outage_s)
-            await self._work_on(first, may_postpone=False)
+        for experiment in self._postponed:
+            first.shared.schedule.leave_to_first_copy(experiment)
+        await self._work_on(first, may_postpone=False)
 
     def _may_begin(self, schedule: Schedule, experiment: Experiment) -> bool:
         """Announce an experiment, or return False if the run is to end instead."""

@@ -37,7 +37,8 @@ def test_copies_share_their_image_but_neither_localhost_nor_files(tmp_path):
 
     async def run(hosting):
         async with hosting.start_first_copy() as first:
-            assert (hosting.reason_for_one_copy(), await hosting.isolate_first_copy()) == ("", True)
+            assert hosting.reason_for_one_copy() == ""
+            await hosting.prepare_further_copies()
             await test_in(first)
         async with hosting.further_cluster() as start, start() as second:
             await test_in(second)
@@ -47,4 +48,4 @@ def test_copies_share_their_image_but_neither_localhost_nor_files(tmp_path):
     run_experiments_on_live_cluster(runner, output, lambda _: None, local_images=False)
     (first_build, first_start), (second_build, second_start) = seen
     assert (first_build == second_build, first_start == second_start) == (True, False)
-    assert not (tmp_path / "seen").exists()
+    assert (tmp_path / "seen").read_text().split() == [first_build, first_start]

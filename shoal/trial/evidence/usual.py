@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 
-from shoal.trial.evidence.calls import Call, Link, is_troubled, is_work, link_of
+from shoal.trial.evidence.calls import ANSWERED, Call, Link, is_troubled, is_work, link_of
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite, find_sites
 
@@ -23,10 +24,19 @@ class UsualCalls:
         self.seen = set.union(*kinds_by_run)
         self._answers = {self._answer_of(call) for run in runs for call in run.calls}
         self._requests = set.intersection(*({self.key_of(call) for call in run.requests} for run in runs))
+        counts = [self._count_answers(run) for run in runs]
+        self._least_answers = Counter(
+            {
+                answer: count if all(other[answer] == count for other in counts) else 1
+                for answer, count in counts[0].items()
+                if all(answer in other for other in counts)
+            }
+        )
         self.sites = list(find_sites(runs, self.kind_of, self.regular))
-        self._sites_by_key: dict[tuple[Link, str], list[CallSite]] = {}
-        for site in self.sites:
-            self._sites_by_key.setdefault((site.link, site.kind), []).append(site)
+        last_first = self.sites[::-1]
+        self._first_sites = {(site.link, site.kind): site for site in last_first}
+        self._first_sites_by_parent = {(site.link, site.kind, site.parent): site for site in last_first}
+        self._background = {(site.link, site.kind) for site in self.sites if not site.is_awaited}
 
     def kind_of(self, call: Call) -> str:
         """Return a call's kind, with `*` for each segment of its path that changes from run to run."""
@@ -50,12 +60,11 @@ class UsualCalls:
     def site_of(self, call: Call, parent: Call | None = None) -> CallSite | None:
         """Return the first site that makes calls of this kind, if possible for requests like ``parent``."""
         key, parent_kind = self.key_of(call), self.kind_of(parent) if parent else ""
-        sites = self._sites_by_key.get(key, [])
-        return min(sites, key=lambda site: site.parent != parent_kind, default=None)
+        return self._first_sites_by_parent.get((*key, parent_kind)) or self._first_sites.get(key)
 
     def is_background_work(self, call: Call) -> bool:
         """Return whether each run has a call of this kind for which no request waits."""
-        return any(not site.is_awaited for site in self._sites_by_key.get(self.key_of(call), ()))
+        return self.key_of(call) in self._background
 
     def skipped_tests(self, run: UserTestsResult) -> tuple[str, ...]:
         """Return the tests that pass without a fault, but that a run's JUnit file does not list as passed."""
@@ -72,11 +81,22 @@ class UsualCalls:
         is_never_served = not any(map(self.is_usual_answer, run.requests))
         return has_met_trouble and any(is_never_served or kind not in kinds for _, kind in self._requests)
 
+    def is_as_thorough(self, run: UserTestsResult) -> bool:
+        """Return whether a passed run has got each answer that the tests always get, and has their report."""
+        lacks_report = run.passed_tests is None and all(usual.passed_tests for usual in self.runs)
+        return not lacks_report and self._count_answers(run) >= self._least_answers
+
     def has_polled_as_usual(self, run: UserTestsResult) -> bool:
         """Return whether tests that poll for a job have got a result, and have not waited in vain."""
         usual_count = max(len(usual.requests) for usual in self.runs)
         polls = usual_count > len(set(map(self.key_of, self.runs[-1].requests)))
         return polls and len(run.requests) <= usual_count + 1
+
+    def _count_answers(self, run: UserTestsResult) -> Counter[tuple[Link, str, str, str]]:
+        """Count the answers to the tests' requests. Equal reads count once, because tests poll."""
+        answered = [request for request in run.requests if request.outcome in ANSWERED]
+        writes = Counter(self._answer_of(request) for request in answered if request.is_write)
+        return writes | Counter(set(map(self._answer_of, answered)))
 
     def _answer_of(self, call: Call) -> tuple[Link, str, str, str]:
         return *self.key_of(call), call.outcome, call.status

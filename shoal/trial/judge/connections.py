@@ -58,6 +58,11 @@ def _missing_timeout(seen: Waited, site: CallSite, case: Case) -> TryFinding:
         awaited = f"{site.kind} from {callee}" if site.kind else callee
         evidence = "It kept the call open until the reply came. Control: without the fault, the call ends."
         remedy = site.traits.reply_timeout_advice
+    if seen.shortened_to_s:
+        evidence += (
+            f" Shoal watched the whole wait on a further copy, and its first {seen.shortened_to_s:g} s again "
+            "with the tests in your real folders."
+        )
     return new_finding(
         "no-timeout",
         caller,

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from msgspec.structs import replace
 
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.findings import CallProfile, NotTested, TryFinding
-from shoal.trial.judge.conclusions import Judgement
+from shoal.trial.judge.conclusions import Judgement, Measured
 from shoal.trial.judge.kinds import fails_run
+from shoal.trial.named_files import NamedFiles
 from shoal.trial.options import ExperimentProgressListener, TryCommandOptions
 from shoal.trial.result import ExperimentResultRow, TryCommandResult
 
@@ -31,6 +32,7 @@ class ResultRecorder:
         self.result = TryCommandResult(title=title, command=options.command)
         self.reproductions: dict[str, tuple[str, ...]] = {}
         """The names of the experiments that lead to each finding, by its id."""
+        self.named_files = NamedFiles(options.folder)
         self._began = now()
         self._positions: dict[str, int] = {}
 
@@ -47,11 +49,12 @@ class ResultRecorder:
         """Add remarks for the user, skipping duplicates."""
         self.update(notes=tuple(dict.fromkeys((*self.result.notes, *notes))))
 
-    def add_gap(self, gap: NotTested) -> None:
-        """Record that something was not tested."""
-        gaps = self.result.not_tested
-        if not any((other.what, other.because) == (gap.what, gap.because) for other in gaps):
-            self.update(not_tested=(*gaps, gap))
+    def add_gaps(self, gaps: Iterable[NotTested]) -> None:
+        """Record what was not tested, skipping duplicates."""
+        unique: dict[tuple[str, str], NotTested] = {}
+        for gap in (*self.result.not_tested, *gaps):
+            unique.setdefault((gap.what, gap.because), gap)
+        self.update(not_tested=tuple(unique.values()))
 
     def set_plan(self, names: Sequence[str]) -> None:
         """Take the names of the planned experiments. Rows keep that order, whichever copy finishes first."""
@@ -72,10 +75,8 @@ class ResultRecorder:
     def add_conclusions(self, judgement: Judgement) -> None:
         """Record the findings, gaps and measurements of an experiment."""
         self.add_findings(judgement)
-        for gap in judgement.gaps:
-            self.add_gap(replace(gap, experiment=judgement.row.name))
-        for measured in judgement.measurements:
-            self.measure(measured.site, **measured.values)
+        self.add_gaps(replace(gap, experiment=judgement.row.name) for gap in judgement.gaps)
+        self.add_measurements(judgement.measurements)
 
     def add_finding(self, finding: TryFinding, experiments: Sequence[str]) -> None:
         """Record a finding and show it, unless its cause is known."""
@@ -98,6 +99,8 @@ class ResultRecorder:
         if self._options.fail_on == "fails" and not any(finding.is_accepted for finding in findings):
             is_bad |= row.effect not in ("unaffected", "undecided")
         row = replace(row, is_bad=is_bad)
+        if is_bad or row.findings:
+            self.named_files.keep(row.output)
         rows = sorted((*self.result.rows, row), key=lambda other: self._positions.get(other.name, math.inf))
         self.update(rows=tuple(rows))
         self.take_off_plan(row.name)
@@ -105,22 +108,30 @@ class ResultRecorder:
             row, len(self.result.left_out), min(left_s, self._options.budget_s - self.elapsed_s)
         )
 
+    def withdraw_row(self, name: str) -> None:
+        """Record that an experiment must be made again."""
+        rows = tuple(row for row in self.result.rows if row.name != name)
+        self.update(rows=rows, left_out=(*self.result.left_out, name))
+
     def take_off_plan(self, name: str) -> None:
         """Record that a planned experiment is done or needless."""
         self.update(left_out=tuple(other for other in self.result.left_out if other != name))
 
-    def measure(self, site: CallSite, **measured: Any) -> None:
-        """Add measurements to the line of a kind of call."""
+    def add_measurements(self, measurements: Iterable[Measured]) -> None:
+        """Add measurements to the lines of their kinds of call. One without values only creates its line."""
         profiles = {(profile.caller, profile.callee, profile.kind): profile for profile in self.result.calls}
-        caller, callee = site.link
-        blank = CallProfile(caller=caller, callee=callee, protocol=site.protocol.value, kind=site.kind)
-        profile = profiles.get((caller, callee, site.kind), blank)
-        new = {name: value for name, value in measured.items() if getattr(profile, name) is None}
-        if (measured.get("retries") or 0) > (profile.retries or 0):  # it retries only after some errors
-            new |= {name: measured[name] for name in ("retries", "retry_pause_s")}
-        if measured.get("is_optional") is False:  # it is optional only if it is so at every place
-            new["is_optional"] = False
-        profiles[caller, callee, site.kind] = replace(
-            profile, is_write=profile.is_write or (site.is_write and bool(site.kind)), **new
-        )
+        for measured in measurements:
+            site, (caller, callee) = measured.site, measured.site.link
+            blank = CallProfile(caller=caller, callee=callee, protocol=site.protocol.value, kind=site.kind)
+            key = caller, callee, site.kind
+            profiles[key] = _with_measurement(profiles.get(key, blank), site, measured.values)
         self.update(calls=tuple(profiles.values()))
+
+
+def _with_measurement(profile: CallProfile, site: CallSite, measured: Mapping[str, Any]) -> CallProfile:
+    new = {name: value for name, value in measured.items() if getattr(profile, name) is None}
+    if (measured.get("retries") or 0) > (profile.retries or 0):  # it retries only after some errors
+        new |= {name: measured[name] for name in ("retries", "retry_pause_s")}
+    if measured.get("is_optional") is False:  # it is optional only if it is so at every place
+        new["is_optional"] = False
+    return replace(profile, is_write=profile.is_write or (site.is_write and bool(site.kind)), **new)

@@ -28,7 +28,7 @@ from shoal.trial.live.tests_service import start_with_tests_service
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.layout import published_ports, services_by_container
 from shoal.trial.result import TESTS
-from shoal.trial.stage.stage import ExperimentsStopped, Stage, TestsPlace
+from shoal.trial.stage.stage import REAL_FOLDERS, ExperimentsStopped, Stage, TestsPlace
 from shoal.trial.stage.start_logs import describe_containers
 
 
@@ -64,7 +64,7 @@ class Deployment:
     missing_originals: set[str]
     add_notes: Callable[..., None]
     is_first_copy: bool
-    tests_place: TestsPlace = field(default_factory=TestsPlace)
+    tests_place: TestsPlace = REAL_FOLDERS
     real_binds: list[Bind] = field(default_factory=list)
     """The mounts of the user's paths that have got no private copy, or whose written files outlast it."""
     copied_bytes: int = 0
@@ -90,9 +90,7 @@ class Deployment:
                 calls.reset_time_origin(testbed.now())
                 testbed.start_scenario_clock()
                 await run.start_observers_and_traffic(snapshot_every_s=IDLE_PAUSE_S, records_outages=False)
-                stage = Stage(run, calls, self.project, self.options)
-                stage.tests_place = lambda: self.tests_place
-                yield stage
+                yield Stage(run, calls, self.project, self.options, self.tests_place)
             finally:
                 await follower.close()
                 await run.tasks.close()

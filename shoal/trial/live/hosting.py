@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import dataclasses
 import socket
-import tempfile
 import time
 from collections.abc import AsyncIterator
 from contextlib import AbstractAsyncContextManager, ExitStack, asynccontextmanager, closing
@@ -33,12 +32,12 @@ from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.live.deployment import Deployment
 from shoal.trial.live.images import ImagesOfFirstCopy
-from shoal.trial.live.isolated_tests import isolated_tests
 from shoal.trial.live.sharing import shared_by_services, shared_by_tests, written_by_tests
+from shoal.trial.live.views import Views
 from shoal.trial.plan.layout import published_ports, scenario_for_compose_project
 from shoal.trial.runner import ExperimentRunner
-from shoal.trial.stage.copies import IsolationFailed, StartProject
-from shoal.trial.stage.stage import ExperimentsStopped, Stage, TestsPlace
+from shoal.trial.stage.copies import StartProject
+from shoal.trial.stage.stage import ExperimentsStopped, Stage
 
 NOT_LOCALHOST = "127.0.0.2"
 """A port that is published here opens only at its host's own address. The first copy keeps localhost."""
@@ -92,6 +91,8 @@ class LiveHosting:
         self._has_local_tests = bool(first.options.command) and not first.options.tester
         self._images = clusters.enter_context(closing(ImagesOfFirstCopy(first.cluster, first.project)))
         self._copy_bytes, self._free_disk_at_start = 0, free_disk_bytes(home())
+        project_folder = locate_project(first.scenario.compose_files).compose_files[0].parent
+        self._views = Views(project_folder, Path(first.options.folder))
         self._further_count = 0
         self._began = time.time()
 
@@ -102,9 +103,21 @@ class LiveHosting:
         first = self._first
         reasons = [*shared_by_services(first.project, first.real_binds)]
         if self._has_local_tests:
-            reasons += shared_by_tests(first.options, self._private_folders())
+            reasons += shared_by_tests(first.options, self._views.private_folders)
             reasons += written_by_tests(first.real_binds, Path(first.options.folder), self._began)
         return next(iter(reasons), "")
+
+    async def prepare_further_copies(self) -> None:
+        if not self._has_local_tests:
+            return
+        self._first.output.log("Taking a snapshot of your folder, for the tests of further copies")
+        try:
+            await asyncio.to_thread(self._views.take_snapshot, cluster_directory_path(self._first.cluster))
+        except asyncio.CancelledError:
+            self._views.cancelled.set()
+            raise
+        except OSError as error:
+            raise ExperimentsStopped(str(error)) from None
 
     async def has_room(self) -> bool:
         # A copy that is still starting has not filled its private copies of folders yet.
@@ -126,6 +139,7 @@ class LiveHosting:
             deployment, listeners = await asyncio.to_thread(self._prepare_cluster, owned)
         except asyncio.CancelledError:
             self._images.is_cancelled = True
+            self._views.cancelled.set()
             raise
         except (ClusterError, Unsupported, EngineApiError, ImageTransferFailed, OSError) as error:
             await asyncio.to_thread(owned.close)
@@ -138,20 +152,6 @@ class LiveHosting:
         finally:
             forwarder.close(ends_all=True)
             await asyncio.to_thread(owned.close)
-
-    async def isolate_first_copy(self) -> bool:
-        if self._has_local_tests:
-            try:
-                await asyncio.to_thread(self._isolate_tests, self._first, None, self._clusters)
-            except OSError as error:
-                raise IsolationFailed(str(error)) from None
-            self._first.output.log(
-                "From now on, the files that the tests write are discarded; --copies 1 keeps them"
-            )
-        return self._has_local_tests
-
-    def release_first_copy(self) -> None:
-        self._first.tests_place = TestsPlace()
 
     def _prepare_cluster(self, owned: ExitStack) -> tuple[Deployment, list[socket.socket]]:
         """Start a cluster with as few hosts as possible, because each host takes memory."""
@@ -170,29 +170,12 @@ class LiveHosting:
             _has_started=False,
         )
         ports = sorted({port.outside for port in published_ports(project)} - {0})
-        listeners = self._isolate_tests(deployment, ports, owned) if self._has_local_tests else []
+        listeners: list[socket.socket] = []
+        if self._has_local_tests:
+            view = self._views.open_view(cluster_directory_path(cluster), ports)
+            deployment.tests_place, listeners = owned.enter_context(view)
         self._images.copy_to(cluster, project)
         return deployment, listeners
-
-    def _isolate_tests(
-        self, deployment: Deployment, ports: list[int] | None, owned: ExitStack
-    ) -> list[socket.socket]:
-        scratch = cluster_directory_path(deployment.cluster) / "tests"
-        isolated = isolated_tests(self._private_folders(), scratch, ports)
-        deployment.tests_place, listeners = owned.enter_context(isolated)
-        return listeners
-
-    def _private_folders(self) -> list[Path]:
-        """Return the folders to which tests commonly write. The last is their working directory."""
-        project = locate_project(self._first.scenario.compose_files).compose_files[0].parent
-        folders = (
-            Path.home(),
-            Path("/tmp"),  # noqa: S108 - scripts use it whatever TMPDIR says
-            Path(tempfile.gettempdir()),
-            project,
-            Path(self._first.options.folder),
-        )
-        return [folder.resolve() for folder in folders]
 
 
 def without_localhost(model: Model) -> Model:

@@ -57,5 +57,6 @@ def shared_by_tests(options: TryCommandOptions, private_folders: Sequence[Path])
         path = Path(os.path.normpath(Path(options.folder, pattern)))
         if path != path.resolve() or not any(map(path.is_relative_to, private_folders)):
             yield f"copies would share the JUnit file {pattern}: write it into the current folder"
-    if not shutil.which("nsenter"):
-        yield "the command nsenter is missing: install util-linux"
+    for command in ("nsenter", "unshare"):
+        if not shutil.which(command):
+            yield f"the command {command} is missing: install util-linux"

@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 from shoal.trial.plan.experiment import BESIDE_WAITS, Experiment, Method
 
 FIRST_COPY = 1
-"""The number of the copy whose services are spread over several hosts."""
+"""The number of the copy that is spread over several hosts, and whose tests use the real folders."""
 OWN_S = 3.0
 """Shoal's overhead for each experiment, used in the estimate of the remaining time."""
 HOLDS = (Method.HOLD_REPLY, Method.HOLD_CONNECT)
@@ -17,8 +17,8 @@ OUTAGE_SHARES = {Method.LONG_OUTAGE: 1.0, Method.ABSENT_AT_START: 0.5}
 LONGEST_FIRST = (
     Method.LONG_OUTAGE,
     Method.DROP_IDLE,
-    Method.KILL,
     Method.NEW_ADDRESS,
+    Method.KILL,
     Method.KILL_DURING_JOB,
     Method.ABSENT_AT_START,
     Method.REPEATED_RESTART,
@@ -31,7 +31,8 @@ class Schedule:
     """Knows which experiments are pending or under way. ``test_s`` is the duration of one test run."""
 
     def __init__(self, experiments: Sequence[Experiment], test_s: float, outage_s: float) -> None:
-        self._planned, self._test_s, self._outage_s = list(experiments), test_s, outage_s
+        self._test_s, self._outage_s = test_s, outage_s
+        self._positions = {experiment: number for number, experiment in enumerate(experiments)}
         self.pending = list(experiments)
         self._under_way: dict[Experiment, int] = {}
         self._began: dict[Experiment, float] = {}
@@ -39,6 +40,8 @@ class Schedule:
         """The copy that makes all experiments of a series."""
         self._holders: set[int] = set()
         """The copies that hold replies. The waits of a copy overlap, so the others do something else."""
+        self._repeated: set[Experiment] = set()
+        """The experiments that further copies have left to the first copy."""
         self.copies = {FIRST_COPY}
 
     def next_for(self, copy: int, *, has_waits: bool) -> Experiment | None:
@@ -48,16 +51,15 @@ class Schedule:
         ranked = sorted(
             self.pending, key=lambda experiment: self._rank(experiment, copy, has_waits=has_waits)
         )
-        ready = (
-            experiment for experiment in ranked if self._fits(experiment, copy) and self._is_ready(experiment)
-        )
+        awaited = {_lesson_of(other) for other in (*self.pending, *self._under_way)} - {None}
+        ready = (other for other in ranked if self._fits(other, copy) and _lesson_for(other) not in awaited)
         return next(ready, None)
 
     def begin(self, experiment: Experiment, copy: int, now: float) -> None:
         """Note that a copy has taken an experiment."""
         self.pending.remove(experiment)
         self._under_way[experiment], self._began[experiment] = copy, now
-        if series := _series_of(experiment):
+        if (series := _series_of(experiment)) and experiment not in self._repeated:
             self._owners[series] = copy
         if experiment.method in HOLDS:
             self._holders.add(copy)
@@ -65,6 +67,17 @@ class Schedule:
     def finish(self, experiment: Experiment) -> None:
         """Note that an experiment is over."""
         self._under_way.pop(experiment, None)
+
+    def leave_to_first_copy(self, experiment: Experiment) -> None:
+        """Let the first copy repeat an experiment, before those that any copy can make."""
+        self.finish(experiment)
+        self._repeated.add(experiment)
+        self.pending.append(experiment)
+        self._sort_pending()
+
+    def has_long_repeat(self) -> bool:
+        """Return whether the repeat of a kill or of a new address is waiting for the first copy."""
+        return any(other.method in SIMPLE_CAUSES and other in self._repeated for other in self.pending)
 
     def remove_copy(self, copy: int) -> None:
         """Give the unfinished experiments of a copy that has gone to the other copies."""
@@ -74,7 +87,7 @@ class Schedule:
         for experiment in [experiment for experiment, owner in self._under_way.items() if owner == copy]:
             self.finish(experiment)
             self.pending.append(experiment)
-        self.pending.sort(key=self._planned.index)
+        self._sort_pending()
 
     def is_needed(self, copy: int) -> bool:
         """Return whether a copy can still get an experiment. The first copy stands in for any that fails."""
@@ -114,23 +127,26 @@ class Schedule:
             rests_s.append(expected_s - took_s)
         return max(*rests_s, (self.pending_s() + max(rests_s)) / len(self.copies))
 
+    def _sort_pending(self) -> None:
+        self.pending.sort(key=lambda other: (other not in self._repeated, self._positions.get(other, 0)))
+
     def _fits(self, experiment: Experiment, copy: int) -> bool:
-        if experiment.method is Method.LOSE_HOST:
+        if experiment.method is Method.LOSE_HOST or experiment in self._repeated:
             return copy == FIRST_COPY
         return self._owners.get(_series_of(experiment), copy) == copy
-
-    def _is_ready(self, experiment: Experiment) -> bool:
-        return not any(_learns_from(experiment, other) for other in (*self.pending, *self._under_way))
 
     def _rank(self, experiment: Experiment, copy: int, *, has_waits: bool) -> tuple[int, int]:
         """Return a key by which a copy's best choice sorts first. Equal keys keep the order of the plan."""
         method = experiment.method
         if has_waits and method not in BESIDE_WAITS:
             return 5, 0
-        if _series_of(experiment) in self._owners:
+        if experiment in self._repeated or _series_of(experiment) in self._owners:
             return 0, 0
-        if copy == FIRST_COPY and method in (Method.LOSE_REPLY, *SIMPLE_CAUSES):  # errors show early
-            return 1, 0
+        # These often find errors, whose confirmation takes long, and only the first copy can do that.
+        if copy == FIRST_COPY and method in (*SIMPLE_CAUSES, Method.LOSE_REPLY):
+            return 1, method is Method.LOSE_REPLY
+        if copy == FIRST_COPY and (method in HOLDS or method in LONGEST_FIRST):  # repeats would wait for it
+            return 4, 1
         if method in HOLDS:
             is_holder = copy in self._holders or len(self._holders) < HOLDERS_MAX
             return (1, 1) if is_holder else (4, 0)
@@ -146,13 +162,25 @@ def _series_of(experiment: Experiment) -> object:
     return Method.DROP_IDLE if experiment.method is Method.DROP_IDLE else None
 
 
-def _learns_from(experiment: Experiment, other: Experiment) -> bool:
-    """Return whether an experiment uses the result of another, or can be needless after it."""
-    match experiment.method, other.method:
-        case Method.LOSE_REQUEST | Method.LOSE_ONCE, Method.LOSE_REPLY:
-            return experiment.site == other.site
-        case Method.LATE_REPLY, Method.HOLD_REPLY:
-            return (experiment.caller, experiment.service) == (other.caller, other.service)
-        case Method.KILL_AFTER_WRITE, Method.KILL_DURING_JOB:
-            return experiment.caller == other.service
-    return False
+def _lesson_of(experiment: Experiment) -> object:
+    """Return a key for what an experiment finds out for other experiments; None if nothing."""
+    match experiment.method:
+        case Method.LOSE_REPLY:
+            return Method.LOSE_REPLY, experiment.site
+        case Method.HOLD_REPLY:
+            return Method.HOLD_REPLY, experiment.caller, experiment.service
+        case Method.KILL_DURING_JOB:
+            return Method.KILL_DURING_JOB, experiment.service
+    return None
+
+
+def _lesson_for(experiment: Experiment) -> object:
+    """Return the key of the result that an experiment uses, or after which it can be needless; else None."""
+    match experiment.method:
+        case Method.LOSE_REQUEST | Method.LOSE_ONCE:
+            return Method.LOSE_REPLY, experiment.site
+        case Method.LATE_REPLY:
+            return Method.HOLD_REPLY, experiment.caller, experiment.service
+        case Method.KILL_AFTER_WRITE:
+            return Method.KILL_DURING_JOB, experiment.caller
+    return None

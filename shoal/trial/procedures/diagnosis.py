@@ -22,7 +22,7 @@ from shoal.trial.judge.breakage import (
     may_be_damaged_data,
 )
 from shoal.trial.plan.choice import running_services
-from shoal.trial.plan.experiment import Method
+from shoal.trial.plan.experiment import Experiment, Method
 from shoal.trial.procedures.exits import watch_programs
 from shoal.trial.procedures.leftovers import (
     interrupt_tests_harmlessly,
@@ -61,6 +61,9 @@ async def keep_passing(trial: Trial, after: list[UserTestsResult], counted: int 
 
 async def diagnose(trial: Trial, after: list[UserTestsResult], ailing: dict[str, str]) -> None:
     """Record a lasting failure, with the restarts and controls that show its cause. Raises Inconclusive."""
+    if trial.stage.has_view:
+        trial.has_unexamined_harm, trial.copy.condition = True, "spoiled"
+        return
     await trial.stage.run.wait_for_recovery()  # if Shoal's own network is at fault, that excuses the tests
     broken, passes = await _observe(trial, after, ailing), trial.stage.passes
     if broken.last.doubt or broken.lifetime_s:
@@ -73,6 +76,15 @@ async def diagnose(trial: Trial, after: list[UserTestsResult], ailing: dict[str,
         if not (ailing or is_culprit_evident(broken, trial.case)):
             await _make_controls(trial, broken, passes)
     trial.note(broken)
+
+
+def related_history(trial: Trial) -> list[Experiment]:
+    """Return the quick experiments on the same services that a trial's copy has had since its fresh start."""
+    return [
+        experiment
+        for experiment in trial.copy.history
+        if experiment.method not in SLOW_METHODS and {*experiment.services} & {*trial.experiment.services}
+    ]
 
 
 async def _observe(trial: Trial, after: list[UserTestsResult], ailing: dict[str, str]) -> Breakage:
@@ -95,11 +107,7 @@ async def _observe(trial: Trial, after: list[UserTestsResult], ailing: dict[str,
         },
         reconnected={link_of(flow) for flow in connections if flow.is_accepted},
         lines=unusual_log_lines(printed.lines, trial.baseline.log_forms, trial.began),
-        earlier=tuple(
-            experiment.name
-            for experiment in copy.history
-            if experiment.method not in SLOW_METHODS and {*experiment.services} & {*trial.experiment.services}
-        ),
+        earlier=tuple(experiment.name for experiment in related_history(trial)),
         may_be_leftovers=not ailing and may_have_left_data(interrupted),
         faulted=trial.faulted,
         lifetime_s=lifetime_of_blocking_key(trial.faulted, last) if trial.faulted and not ailing else 0.0,

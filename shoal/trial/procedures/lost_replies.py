@@ -61,6 +61,9 @@ async def confirm_repetition(
     if known := trial.known(kind_of_repetition(first, trial.experiment.method), *link, kind):
         trial.note(KnownCause([known]))
         return
+    if trial.stage.has_view:
+        trial.has_unexamined_harm = True
+        return
     if not await trial.copy.still_works() and await _fails_as_on_leftovers(trial, first):
         trial.note(Leftovers())
         return

@@ -13,6 +13,7 @@ from shoal.trial.evidence.calls import link_of
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.plan.choice import running_services
 from shoal.trial.plan.experiment import Method
+from shoal.trial.plan.schedule import SIMPLE_CAUSES
 from shoal.trial.procedures.diagnosis import RECENT_RUNS, diagnose, keep_passing
 from shoal.trial.procedures.exits import restart_stopped_programs, services_that_exited, watch_programs
 from shoal.trial.procedures.known_causes import known_damage, restart_known_culprits
@@ -29,6 +30,8 @@ EXPIRY_OUTAGES_MAX = 2
 """Shoal waits for a key, such as a lock, that expires within this many times `--outage`."""
 SIMPLER_FACTOR = 6
 """A copy waits at most this many times `--settle` for another copy to explain a breakage."""
+VIEW_WAIT_SHARE = 0.5
+"""After this part of `--settle`, tests that fail in a view can be left to the first copy."""
 BUSY_EXTRA_S = 60.0
 """How much longer the tests are repeated while the machine's load may explain their failure."""
 
@@ -66,6 +69,7 @@ async def recover(trial: Trial, first: UserTestsResult | None = None) -> bool:
             return False
         # A pool can heal by being used, so the time in which the tests could not run does not count.
         is_last_chance = after[-1].began >= await _deadline(trial, after) + copy.held_up_s - held_up_before_s
+        is_last_chance |= _is_better_left_to_first_copy(trial, after[-1])
         if is_last_chance:
             await _wait_for_simpler_experiments(trial)
         await stage.sleep(pause_after(len(after)))
@@ -73,6 +77,16 @@ async def recover(trial: Trial, first: UserTestsResult | None = None) -> bool:
         trial.note(_describe_recovery(trial, after, deadline))
     await _wait_for_silent_callers(trial)
     return not helped
+
+
+def _is_better_left_to_first_copy(trial: Trial, last: UserTestsResult) -> bool:
+    """Return whether a further copy should stop waiting, since the first copy would have to wait again."""
+    if not trial.stage.has_view or trial.experiment.method not in SIMPLE_CAUSES:
+        return False
+    waited_s = last.began - max(trial.healed, trial.listening)
+    return (
+        waited_s >= VIEW_WAIT_SHARE * trial.options.settle_s and not trial.shared.schedule.has_long_repeat()
+    )
 
 
 def _describe_recovery(trial: Trial, after: Sequence[UserTestsResult], deadline: float) -> Recovery:

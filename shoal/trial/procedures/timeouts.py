@@ -28,7 +28,7 @@ from shoal.trial.evidence.waits import (
 )
 from shoal.trial.procedures.lost_replies import examine_retry
 from shoal.trial.procedures.recovery import recover
-from shoal.trial.procedures.trial import RUNS_MAX, NotMade, Trial, in_background
+from shoal.trial.procedures.trial import HANG_S, RUNS_MAX, NotMade, Trial, in_background
 from shoal.trial.records import NotMet, Waited
 from shoal.trial.stage.stage import UNTIL_HEALED
 
@@ -57,6 +57,13 @@ class _Wait(ABC):
     def tree(self) -> CallTree:
         return CallTree(self.trial.stage.calls.calls_between(self.began))
 
+    @property
+    def limit_s(self) -> float:
+        """How long the caller is left waiting."""
+        trial = self.trial
+        is_measured = trial.experiment in trial.shared.waited_out
+        return min(HANG_S, trial.options.outage_s) if is_measured else trial.options.outage_s
+
     @abstractmethod
     async def find_start(self) -> float | None:
         """Return since when the caller waits; None if the faults have caught nothing yet."""
@@ -75,12 +82,12 @@ class _Wait(ABC):
 
     async def run_tests(self) -> UserTestsResult | None:
         """Run the tests, and leave the caller waiting. Return None if they have outlasted the whole wait."""
-        trial, stage, outage_s = self.trial, self.trial.stage, self.trial.options.outage_s
-        async with in_background(trial.run_tests(extra_s=2 * outage_s)) as testing:
+        trial, stage = self.trial, self.trial.stage
+        async with in_background(trial.run_tests(extra_s=2 * self.limit_s)) as testing:
             while not (await asyncio.wait([testing], timeout=POLL_S))[0]:
                 if (start := await self.find_start()) is None:
                     continue
-                if stage.now() >= start + trial.baseline.took_s + outage_s:
+                if stage.now() >= start + trial.baseline.took_s + self.limit_s:
                     await self.finish(stage.with_calls(UserTestsResult(self.began, stage.now())))
                     return None
                 await self._update_shield(start)
@@ -115,14 +122,15 @@ class _Wait(ABC):
         """Wait until the caller gives up or `--outage` is over, record which, and end the faults."""
         trial, (caller, callee) = self.trial, self.trial.site.link
         start = await self.find_start() or self.began
-        left_s = start + trial.options.outage_s + MARGIN_S - trial.stage.now()
+        left_s = start + self.limit_s + MARGIN_S - trial.stage.now()
         if self.end() is None and trial.known("no-timeout", caller, callee):
             trial.note(NotMet(""))
         else:
             if left_s > NOTICE_S and self.end() is None:
                 trial.shared.say(f"Waiting up to {left_s:.0f} s for {caller} to give up on {callee}")
             await trial.stage.wait_until(self.end, left_s, RESUME_S / 2)
-            trial.note(await self.observe(run))
+            shortened_to_s = self.limit_s if self.limit_s < trial.options.outage_s else 0.0
+            trial.note(dataclasses.replace(await self.observe(run), shortened_to_s=shortened_to_s))
         await self.release()
         trial.is_waiting = False
 

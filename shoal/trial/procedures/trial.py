@@ -76,7 +76,10 @@ class Trial:
     """The latest run in which a fault has hit a single call."""
     is_waiting: bool = False
     """Whether the record is still incomplete, because a held reply waits."""
+    has_unexamined_harm: bool = False
+    """Whether the procedure has ended at the first sign of harm, which only the first copy can confirm."""
     _runs_before: int = 0
+    _passes_before_failure: int | None = None
 
     @property
     def stage(self) -> Stage:
@@ -122,6 +125,11 @@ class Trial:
     def runs_since_begin(self) -> list[UserTestsResult]:
         """The runs since the project was last known to work. Earlier runs can have another stage's times."""
         return self.record.runs[self._runs_before :]
+
+    @property
+    def has_failure_lasted(self) -> bool:
+        """Whether the tests have failed in this trial, and have not passed on its copy since."""
+        return self._passes_before_failure == self.copy.passes
 
     def note(self, observation: Observation) -> None:
         """Add an observation to the record."""
@@ -174,6 +182,8 @@ class Trial:
         """Run the tests once, and record the run. ``is_paused`` says that Shoal is going to pause them."""
         run = replace(await self.copy.run_tests(without, extra_s), was_paused=is_paused)
         self.record.runs.append(run)
+        if run.problem:
+            self._passes_before_failure = self.copy.passes
         return run
 
     async def run_with_call_fault(self, step: model.AnyStep, limit_s: float = HANG_S) -> FaultedRun:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Collection, Iterable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack
@@ -19,6 +20,7 @@ from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment
 from shoal.trial.plan.schedule import Schedule
 from shoal.trial.stage.fault_free import pause_after, wait_until_tests_pass
+from shoal.trial.stage.repeats import Repeats
 from shoal.trial.stage.stage import POLL_S, ExperimentsStopped, Stage
 from shoal.trial.stage.turns import Turns
 
@@ -30,10 +32,6 @@ HISTORY_MAX = 12
 """How many earlier experiments a saved scenario repeats: a pool may leak one connection in each."""
 
 
-class IsolationFailed(Exception):
-    """This machine cannot give tests a private view of the user's folders."""
-
-
 class Hosting(Protocol):
     """Provides the clusters on which the copies of a project run."""
 
@@ -43,20 +41,14 @@ class Hosting(Protocol):
     def reason_for_one_copy(self) -> str:
         """Say what two copies would share; "" if nothing."""
 
+    async def prepare_further_copies(self) -> None:
+        """Take the snapshot of the user's folders on which their views rest. Raises ExperimentsStopped."""
+
     async def has_room(self) -> bool:
         """Watch the machine for a moment, and return whether it has the cores and memory for another copy."""
 
     def further_cluster(self) -> AbstractAsyncContextManager[StartProject]:
         """Provide a cluster for one more copy. Raises ExperimentsStopped."""
-
-    async def isolate_first_copy(self) -> bool:
-        """Keep the first copy's tests from changing the user's files. Raises IsolationFailed.
-
-        Return False if they run in a container, and so need no isolation.
-        """
-
-    def release_first_copy(self) -> None:
-        """Let the first copy's tests run in the user's real folders again."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -67,6 +59,7 @@ class Shared:
     baseline: FaultFreeBaseline
     recorder: ResultRecorder
     schedule: Schedule
+    repeats: Repeats
     turns: Turns
     say: Callable[[str], None]
     late_jobs: set[str] = field(default_factory=set)
@@ -77,6 +70,8 @@ class Shared:
     """The calls whose broken connection makes their request fail, without a retry."""
     unmeasurable: set[Link] = field(default_factory=set)
     """The links on which nothing shows when the caller gives up."""
+    waited_out: set[Experiment] = field(default_factory=set)
+    """The experiments in which a service of a further copy was still waiting after `--outage`."""
     redelivery_s: dict[str, float] = field(default_factory=dict)
     """How long after its kill each worker has got its job again."""
     without_redelivery: set[str] = field(default_factory=set)
@@ -92,6 +87,15 @@ class Shared:
     def jobs(self) -> set[str]:
         """The containers that need not keep running."""
         return self.baseline.jobs | self.late_jobs
+
+    def leave_to_first_copy(self, experiment: Experiment) -> None:
+        """Have an experiment repeated in the real folders, and forget what would let that attempt skip it."""
+        self.without_redelivery.discard(experiment.caller)
+        if site := experiment.site:
+            self.unmeasurable.discard(site.link)
+            self.reports_errors.discard(site)
+            self.reuses_connection.pop(site.link, None)
+        self.schedule.leave_to_first_copy(experiment)
 
 
 @dataclass(slots=True, kw_only=True)
@@ -113,6 +117,8 @@ class ProjectCopy:
     """Earlier exits belong to the start of the project, or are in the record of an experiment."""
     held_up_s: float = 0.0
     """For how long in all its tests have waited for other copies."""
+    passes: int = 0
+    """How often its tests have passed."""
     condition: Literal["works", "unknown", "spoiled"] = "works"
     """If it is unknown, a run of the tests decides. A spoiled copy needs a fresh start."""
 
@@ -149,6 +155,18 @@ class ProjectCopy:
 
     async def run_tests(self, without: Collection[str] = (), extra_s: float = 0.0) -> UserTestsResult:
         """Run the tests once. A run in which tests have skipped themselves has not passed."""
+        run = await self._run_and_check_tests(without, extra_s)
+        self.passes += not run.problem
+        is_local = any(step.local for step in self.shared.baseline.tests.values())
+        if run.problem and is_local and not self.stage.has_view:
+            began = time.time() - (self.stage.now() - run.began)
+            self.shared.recorder.named_files.read_after_failure(run.output, began)
+        if self.stage.has_view and not (run.problem or self.shared.baseline.usual.is_as_thorough(run)):
+            await self.stage.sleep(POLL_S)  # the log can be late
+            return self.stage.with_calls(run)
+        return run
+
+    async def _run_and_check_tests(self, without: Collection[str], extra_s: float) -> UserTestsResult:
         stage, usual = self.stage, self.shared.baseline.usual
         limit_s = GRACE_S + SLOWDOWN * self.shared.baseline.took_s + extra_s
         await self.wait_for_turn()
@@ -217,5 +235,11 @@ class ProjectCopy:
     async def wait_for_first_pass(self, say: Callable[[str], None]) -> None:
         """Repeat the tests on a new stage until they pass. Raises ExperimentsStopped."""
         run_tests = partial(self.run_tests, extra_s=self.shared.options.start_limit_s)
-        await wait_until_tests_pass(self.stage, run_tests, self.shared.options, say)
+        run = await wait_until_tests_pass(self.stage, run_tests, self.shared.options, say)
+        is_as_thorough = self.shared.baseline.usual.is_as_thorough
+        # A first pass may differ, because it meets empty stores.
+        if self.stage.has_view and not (is_as_thorough(run) or is_as_thorough(await run_tests())):
+            raise ExperimentsStopped(
+                "the tests do less in a private view of your folders than in the real ones"
+            )
         self.exits_seen_until = self.stage.now()

@@ -73,13 +73,10 @@ def _is_turned_away(stage: Stage, run: UserTestsResult) -> bool:
 
 
 async def measure_baseline(
-    stage: Stage, tests: Tests, options: TryCommandOptions, first: UserTestsResult, second: UserTestsResult
+    stage: Stage, tests: Tests, options: TryCommandOptions, first: UserTestsResult
 ) -> FaultFreeBaseline:
-    """Go on running the tests without faults, after their first pass and one more run.
-
-    Raises ExperimentsStopped.
-    """
-    runs = await _repeat_tests(stage, tests, second)
+    """Go on running the tests without faults, after their first pass. Raises ExperimentsStopped."""
+    runs = await _repeat_tests(stage, tests)
     if _is_turned_away(stage, runs[-1]):
         reason = "the tests end without an error, but no service has served them: do they skip themselves?"
         raise ExperimentsStopped(reason, runs[-1].output, await describe_containers(stage.run))
@@ -132,11 +129,11 @@ async def measure_baseline(
     )
 
 
-async def _repeat_tests(stage: Stage, tests: Tests, second: UserTestsResult) -> list[UserTestsResult]:
-    runs = [second]
+async def _repeat_tests(stage: Stage, tests: Tests) -> list[UserTestsResult]:
+    runs = [await stage.run_tests(tests, RUN_S_MAX)]
     while not runs[-1].problem:
         await stage.sleep(PAUSE_S)
-        if len(runs) >= RUNS_MIN and stage.now() >= second.began + WATCHED_S:
+        if len(runs) >= RUNS_MIN and stage.now() >= runs[0].began + WATCHED_S:
             return runs
         runs.append(await stage.run_tests(tests, RUN_S_MAX))
     raise ExperimentsStopped(

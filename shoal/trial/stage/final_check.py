@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 
 from shoal.cluster.record import ClusterError
@@ -15,30 +15,42 @@ from shoal.trial.result import ExperimentResultRow
 from shoal.trial.stage.copies import StartProject
 from shoal.trial.stage.stage import ExperimentsStopped, Stage
 
+Repeat = Callable[[Sequence[str]], None]
+"""Has the first copy repeat the experiments with these names."""
+
 
 @asynccontextmanager
-async def checked_stage(start: StartProject, recorder: ResultRecorder) -> AsyncIterator[Stage]:
-    """Start the project, and check it after the `with` body. Without that check, the run cannot pass."""
+async def checked_stage(
+    start: StartProject, recorder: ResultRecorder, repeat: Repeat | None = None
+) -> AsyncIterator[Stage]:
+    """Start the project, and check it after the `with` body. Without that check, the run cannot pass.
+
+    If the tests have a view, a failed assertion is no finding yet, and leads to ``repeat``.
+    """
     async with start() as stage:
         try:
             try:
                 yield stage
             except ExperimentsStopped:
                 if stage.experiments:
-                    await _check(stage, recorder)
+                    await _check(stage, recorder, repeat)
                 raise
-            await _check(stage, recorder)
+            await _check(stage, recorder, repeat)
         except (ClusterError, Unsupported) as error:
             if stage.experiments:
                 _add_own_trouble(str(error), recorder)
             raise
 
 
-async def _check(stage: Stage, recorder: ResultRecorder) -> None:
+async def _check(stage: Stage, recorder: ResultRecorder, repeat: Repeat | None) -> None:
     for outcome in (await stage.run.check_and_build_result()).checks:
         if outcome.check == ASSERTIONS_HOLD and outcome.state == "violated":
             service = stage.run.docker.containers[outcome.subject].service
-            recorder.add_finding(new_finding("crash", service, outcome.detail), stage.experiments)
+            finding = new_finding("crash", service, outcome.detail)
+            if repeat is None or not stage.has_view:
+                recorder.add_finding(finding, stage.experiments)
+            elif not recorder.known(finding.id):
+                repeat(stage.experiments)
         elif outcome.check == SHOAL_IS_SOUND.check and outcome.state != "held" and not stage.is_doubted:
             _add_own_trouble(outcome.detail, recorder)
 

@@ -9,11 +9,10 @@ from functools import partial
 
 from shoal.cluster.testbed.interrupts import await_uninterrupted
 from shoal.node.model.call_protocols import CallProtocol
-from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.judge.recorder import ResultRecorder
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.schedule import FIRST_COPY
-from shoal.trial.stage.copies import Hosting, IsolationFailed, ProjectCopy, Shared
+from shoal.trial.stage.copies import Hosting, ProjectCopy, Shared
 from shoal.trial.stage.final_check import checked_stage
 from shoal.trial.stage.stage import ExperimentsStopped, Inconclusive, Stage
 
@@ -34,29 +33,16 @@ class FurtherCopies:
         self._working: set[int] = set()
         """The copies that have got beyond their start."""
 
-    async def run_tests_isolated(
-        self, stage: Stage, run_tests: Callable[[], Awaitable[UserTestsResult]], passed: UserTestsResult
-    ) -> UserTestsResult:
-        """Run the first copy's tests again, from now on isolated if that lets further copies run."""
-        if self._may_add and (reason := self._hosting.reason_for_one_copy() or _outside_server(stage)):
+    async def prepare(self, first: ProjectCopy) -> None:
+        """Find out whether further copies can run. Call it while the user's folders have seen no fault."""
+        if self._may_add and (reason := self._hosting.reason_for_one_copy() or _outside_server(first.stage)):
             self._give_up(f"{ONE_COPY} {reason}")
-        try:
-            if not (self._may_add and await self._hosting.isolate_first_copy()):
-                return await run_tests()
-        except IsolationFailed as error:
-            self._give_up(f"{ONE_COPY} {error}")
-            return await run_tests()
-        isolated = await run_tests()
-        if not isolated.problem and len(isolated.passed_tests or ()) >= len(passed.passed_tests or ()):
-            return isolated
-        self._hosting.release_first_copy()
-        self._may_add = False
-        if not (control := await run_tests()).problem:
-            problem = isolated.problem or "fewer of them passed"
-            self._recorder.add_notes(
-                f"{ONE_COPY} the tests failed on a private view of your folders: {problem}"
-            )
-        return control
+        self._may_add &= self._is_worth_starting(FIRST_COPY + 1, first.shared)
+        if self._may_add:
+            try:
+                await self._hosting.prepare_further_copies()
+            except ExperimentsStopped as error:
+                self._give_up(f"{ONE_COPY} {error}")
 
     async def work_beside(self, first: ProjectCopy, work: Work) -> None:
         """Do ``work`` on the first copy, and meanwhile on as many further copies as help."""
@@ -77,10 +63,14 @@ class FurtherCopies:
         if self._has_lacked_room and not self._tasks:
             self._give_up(f"{ONE_COPY} this machine had no cores, memory or disk space to spare")
 
-    async def _add_copies(self, shared: Shared, work: Work) -> None:
+    def _is_worth_starting(self, number: int, shared: Shared) -> bool:
         start_s = max(shared.baseline.start_s.values(), default=0.0) + shared.baseline.took_s
+        left_s = self._options.budget_s - self._recorder.elapsed_s
+        return min(shared.schedule.pending_s() / number, left_s) >= WORTH_FACTOR * start_s
+
+    async def _add_copies(self, shared: Shared, work: Work) -> None:
         while self._may_add and (number := FIRST_COPY + len(self._tasks) + 1) <= self._options.copies:
-            if shared.schedule.pending_s() / number < WORTH_FACTOR * start_s:
+            if not self._is_worth_starting(number, shared):
                 return
             if not await self._hosting.has_room():
                 self._has_lacked_room = True
@@ -93,7 +83,7 @@ class FurtherCopies:
         try:
             async with self._hosting.further_cluster() as start_project, AsyncExitStack() as running:
                 has_cluster.set()
-                start = partial(checked_stage, start_project, self._recorder)
+                start = partial(checked_stage, start_project, self._recorder, shared.repeats.withdraw)
                 stage = await running.enter_async_context(start())
                 copy = ProjectCopy(number=number, shared=shared, start=start, running=running, stage=stage)
                 await copy.wait_for_first_pass(lambda _: None)
@@ -105,6 +95,7 @@ class FurtherCopies:
         except (ExperimentsStopped, Inconclusive) as error:
             self._give_up(f"the run took longer, because a further copy of the project failed: {error}")
         finally:
+            has_cluster.set()
             shared.schedule.remove_copy(number)
 
     def _give_up(self, note: str) -> None:

@@ -53,6 +53,9 @@ class TestsPlace(NamedTuple):
     root: str = "/"
 
 
+REAL_FOLDERS = TestsPlace()
+
+
 class ExperimentsStopped(Exception):
     """The experiments cannot continue. ``output`` is from the tests, and ``logs`` from the containers."""
 
@@ -69,7 +72,12 @@ class Stage:
     """A running Compose project in which `shoal try` injects faults and runs the user's tests."""
 
     def __init__(
-        self, run: Run, calls: CallLog, project: DeployableComposeProject, options: TryCommandOptions
+        self,
+        run: Run,
+        calls: CallLog,
+        project: DeployableComposeProject,
+        options: TryCommandOptions,
+        place: TestsPlace = REAL_FOLDERS,
     ) -> None:
         self.run, self.calls, self.project, self._options = run, calls, project, options
         self.now = run.testbed.now
@@ -83,9 +91,9 @@ class Stage:
         """Whether an experiment has already been put down to trouble of Shoal or of the machine."""
         self._numbers = itertools.count()
         self.junit: JUnitFiles | None = None
-        self.tests_place: Callable[[], TestsPlace] = TestsPlace
-        """Returns where the next run of tests on this machine takes place."""
-        self._place = TestsPlace()
+        self._place = place
+        self.has_view = place != REAL_FOLDERS
+        """Whether the tests run in a private view of the user's folders, where no failure is a verdict."""
 
     async def sleep(self, seconds: float) -> None:
         """Sleep for this many seconds on the testbed's clock."""
@@ -155,12 +163,11 @@ class Stage:
         return verdict.discounted[0].cause or verdict.discounted[0].reason
 
     async def _prepare_tests(self, tests: model.ExecStep) -> None:
-        place = self.tests_place()
-        if self.junit is None or place != self._place:
-            self._place, self.run.executor.local_commands.prefix = place, place.prefix
-            self.junit = self.junit or JUnitFiles(self.run.docker, tests, self._options.test_report)
+        if self.junit is None:
+            self.run.executor.local_commands.prefix = self._place.prefix
+            self.junit = JUnitFiles(self.run.docker, tests, self._options.test_report)
             try:
-                await self.junit.start(place.root)
+                await self.junit.start(self._place.root)
             except ValueError as error:
                 raise ExperimentsStopped(str(error)) from None
 

@@ -8,6 +8,7 @@ import fnmatch
 from collections import defaultdict
 from collections.abc import Callable
 from contextlib import asynccontextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -35,10 +36,12 @@ from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.choice import plan_experiments
 from shoal.trial.plan.layout import scenario_for_compose_project, services_by_container
 from shoal.trial.result import TESTS
-from shoal.trial.stage.stage import ExperimentsStopped, Stage
+from shoal.trial.stage.stage import REAL_FOLDERS, ExperimentsStopped, Stage, TestsPlace
 
 FRONT, PUBLISHED = "web", 8080
 RUN_S_MAX = 4000
+in_view = ContextVar("in_view", default=False)
+"""Tells tests whether they run in the view of a further copy."""
 
 
 def now():
@@ -61,9 +64,11 @@ class UsersMachine:
 
     project: "SimulatedProject"
     connect: Callable
+    has_view: bool
     pause: PauseSwitch = field(default_factory=PauseSwitch)
 
     async def run(self, command, folder, limit_s):
+        in_view.set(self.has_view)
         try:
             async with asyncio.timeout(limit_s):
                 return Outcome(*await PausableCoroutine(self.pause, self.project.run_tests(self.connect)))
@@ -96,7 +101,6 @@ class SimulatedProject:
     test_runs: list = field(default_factory=list)
     """The start, the end and the output of each run of the tests, in all copies."""
     progress: mock.Mock = field(default_factory=mock.Mock)
-    is_first_isolated: bool = False
     volumes: defaultdict = field(default_factory=lambda: defaultdict(dict))
     starts: int = 0
 
@@ -188,19 +192,15 @@ class SimulatedProject:
             self.further_starts_max -= 1
             if self.further_starts_max < 0:
                 raise ExperimentsStopped("the disk is full")
-            return self._start(1)
+            return self._start(1, has_view=bool(self.options.command) and not self.options.tester)
 
         yield start
 
-    async def isolate_first_copy(self):
-        self.is_first_isolated = True
-        return True
-
-    def release_first_copy(self):
-        self.is_first_isolated = False
+    async def prepare_further_copies(self):
+        pass
 
     @asynccontextmanager
-    async def _start(self, hosts):
+    async def _start(self, hosts, *, has_view=False):
         scenario, project = self._place(hosts)
         scenario = project.add_networks_and_client_container(scenario)
         calls = CallLog(services_by_container(project), TESTS)
@@ -221,14 +221,16 @@ class SimulatedProject:
 
         run = Run(scenario, testbed)
         run.executor.allow_local_commands()
-        run.executor.local_commands = UsersMachine(self, connect)
+        run.executor.local_commands = UsersMachine(self, connect, has_view)
         if self.busy_until_s:
             busy = InfrastructureSlowdown(0, self.busy_until_s, "this machine was busy", "wait", is_load=True)
             run.parties.record_slowdown(busy)
         try:
             await set_up(scenario, testbed, run.docker, partial(create, testbed))
             await run.start_observers_and_traffic(snapshot_every_s=15, records_outages=False)
-            yield Stage(run, calls, project, self.options)
+            yield Stage(
+                run, calls, project, self.options, TestsPlace(("view",)) if has_view else REAL_FOLDERS
+            )
         finally:
             await run.tasks.close()
             await world.end()

@@ -1,9 +1,8 @@
-"""Copies of a project share neither the user's files, nor her JUnit reports, nor localhost."""
+"""When a project gets further copies, and which ports they publish."""
 
 import os
 import signal
 import socket
-import sys
 import time
 from contextlib import ExitStack
 from pathlib import Path
@@ -14,44 +13,20 @@ import pytest
 from shoal.cluster.processes import ignore_interrupts
 from shoal.scenario.compose.binds import Bind
 from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.play.local_command import run_local_command
-from shoal.scenario.schema.exec_step import ExecStep
-from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.live import hosting, sharing
 from shoal.trial.live.deployment import require_published_ports_free
-from shoal.trial.live.isolated_tests import isolated_tests
 from shoal.trial.options import TryCommandOptions
-from shoal.trial.stage.junit_files import JUnitFiles
 from tests.support.waiting import TIMEOUT_S
 
-TESTS = """
-import pathlib, socket, sys
-name = sys.argv[1]
-socket.create_connection(("127.0.0.1", 8080)).sendall(name.encode())
-pathlib.Path("report.xml").write_text(f"<testsuite><testcase name='{name}'/></testsuite>")
-print(name, file=open("notes", "a"), flush=True)
-print(open("notes").read().split(), flush=True)
-open("../elsewhere", "w")
-"""
 
-
-@pytest.mark.usefixtures("crun")
-async def test_the_tests_of_two_copies_have_their_own_files_and_ports(tmp_path):
-    (folder := tmp_path / "my shop, v2").mkdir()
-    (folder / "notes").write_text("hers\n")
-    step = ExecStep(at=Seconds(), command=("tests",), local=True, folder=str(folder))
-    with ExitStack() as copies:
-        for name in ("first", "second"):
-            place, listeners = copies.enter_context(isolated_tests([folder], tmp_path / name, [8080]))
-            reports = JUnitFiles(None, step, "report.xml")
-            await reports.start(place.root)
-            command = *place.prefix, sys.executable, "-c", TESTS, name
-            printed = (await run_local_command(command, str(folder), TIMEOUT_S)).text.splitlines()
-            assert (printed[0], "Read-only file system" in printed[-1]) == (str(["hers", name]), True)
-            assert list((await reports.read_new()).passed) == [name]
-            assert copies.enter_context(listeners[0].accept()[0]).recv(9) == name.encode()
-    assert {path.name: path.read_text() for path in folder.iterdir()} == {"notes": "hers\n"}
+def first_copy(folder, copied_bytes=0, **options):
+    return mock.Mock(
+        copied_bytes=copied_bytes,
+        project=DeployableComposeProject(published(), {}),
+        scenario=mock.Mock(compose_files=(folder / "compose.yaml",)),
+        options=TryCommandOptions(command=("pytest",), folder=str(folder), **options),
+    )
 
 
 @pytest.mark.parametrize(
@@ -111,12 +86,12 @@ def test_ctrl_c_works_again_after_the_clean_ups_of_two_copies_have_overlapped():
     ("idle_cores", "free_gib", "has_room"), [(1.5, 7, True), (0.2, 7, False), (1.5, 3, False)]
 )
 async def test_a_further_copy_needs_idle_cores_and_as_much_memory_as_the_first(
-    monkeypatch, idle_cores, free_gib, has_room
+    monkeypatch, tmp_path, idle_cores, free_gib, has_room
 ):
     monkeypatch.setattr(hosting, "measure_idle_cores", mock.AsyncMock(return_value=idle_cores))
     monkeypatch.setattr(hosting, "available_memory_bytes", lambda: free_gib << 30)
     with ExitStack() as clusters:
-        assert await hosting.LiveHosting(mock.Mock(copied_bytes=0), clusters, 8 << 30).has_room() == has_room
+        assert await hosting.LiveHosting(first_copy(tmp_path), clusters, 8 << 30).has_room() == has_room
 
 
 def published(*ports):
@@ -157,12 +132,10 @@ def test_a_published_port_that_another_program_has_is_refused():
     ],
 )
 def test_each_reason_for_one_copy_is_asked_for(tmp_path, options, bind, reason):
-    first = mock.Mock(
-        project=DeployableComposeProject(published(), {}),
-        scenario=mock.Mock(compose_files=(tmp_path / "compose.yaml",)),
-        options=TryCommandOptions(command=("pytest",), folder=str(tmp_path), **options),
-        real_binds=[Bind("web", tmp_path / bind.get("name", "src"), "/srv", bind.get("is_writable", False))],
-    )
+    first = first_copy(tmp_path, **options)
+    first.real_binds = [
+        Bind("web", tmp_path / bind.get("name", "src"), "/srv", bind.get("is_writable", False))
+    ]
     (tmp_path / "inbox").touch()
     os.utime(tmp_path / "inbox", (0, time.time() + TIMEOUT_S))
     with ExitStack() as clusters:
@@ -170,34 +143,12 @@ def test_each_reason_for_one_copy_is_asked_for(tmp_path, options, bind, reason):
     assert (given.startswith(reason), bool(given)) == (True, bool(reason))
 
 
-@pytest.mark.usefixtures("crun")
-async def test_the_first_copy_keeps_its_network_and_can_get_its_real_folder_back(tmp_path, monkeypatch):
-    (folder := tmp_path / "shop").mkdir()
-    monkeypatch.setattr(hosting, "cluster_directory_path", lambda _: tmp_path)
-    first = mock.Mock(
-        scenario=mock.Mock(compose_files=(folder / "compose.yaml",)),
-        options=TryCommandOptions(command=("sh",), folder=str(folder)),
-    )
-
-    async def touch(name):
-        command = *first.tests_place.prefix, "sh", "-c", f"touch {name} && readlink /proc/self/ns/net"
-        return (await run_local_command(command, str(folder), TIMEOUT_S)).text
-
-    with ExitStack() as clusters:
-        live = hosting.LiveHosting(first, clusters, 0)
-        assert await live.isolate_first_copy()
-        network = await touch("private")
-        live.release_first_copy()
-        assert await touch("real") == network
-    assert os.listdir(folder) == ["real"]
-
-
-async def test_a_further_copy_needs_room_for_its_private_copies(monkeypatch):
+async def test_a_further_copy_needs_room_for_its_private_copies(monkeypatch, tmp_path):
     monkeypatch.setattr(hosting, "SAMPLE_S", 0)
     monkeypatch.setattr(hosting, "measure_idle_cores", mock.AsyncMock(return_value=2))
     monkeypatch.setattr(hosting, "available_memory_bytes", lambda: 7 << 30)
     monkeypatch.setattr(hosting, "free_disk_bytes", lambda _: 5 << 30)
     with ExitStack() as clusters:
         for copied_gib, has_room in (2, True), (3, False):
-            first = mock.Mock(copied_bytes=copied_gib << 30)
+            first = first_copy(tmp_path, copied_gib << 30)
             assert await hosting.LiveHosting(first, clusters, 8 << 30).has_room() == has_room

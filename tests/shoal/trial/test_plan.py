@@ -15,6 +15,7 @@ from shoal.scenario.validation.saved_finding import finding_problems
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.findings import NotTested
+from shoal.trial.judge.conclusions import Measured
 from shoal.trial.judge.kinds import REMEDIES, new_finding
 from shoal.trial.judge.recorder import ResultRecorder
 from shoal.trial.options import TryCommandOptions
@@ -101,7 +102,7 @@ def test_one_cause_gives_one_finding_which_the_options_judge(kind, options, word
 def test_a_call_that_is_retried_only_after_some_errors_shows_its_retries():
     recorder, site = recorder_with("no-timeout"), usual_notes().sites[1]
     for retries in (0, 2, 0):
-        recorder.measure(site, retries=retries, retry_pause_s=None)
+        recorder.add_measurements([Measured(site, {"retries": retries, "retry_pause_s": None})])
     assert [profile.retries for profile in recorder.result.calls] == [2]
 
 
@@ -118,9 +119,11 @@ def test_a_replay_tries_the_calls_that_have_replaced_its_call():
 def test_a_replay_judges_only_its_own_finding_and_does_not_pass_with_a_gap():
     assert outcome_of_replay(SAVED, recorder_with("unsafe-retry").result).state == "violated"
     other = recorder_with("stays-broken")
-    other.add_gap(NotTested("the timeout", "the connection broke first", SAVED.experiments[0], "no-timeout"))
+    other.add_gaps(
+        [NotTested("the timeout", "the connection broke first", SAVED.experiments[0], "no-timeout")]
+    )
     assert outcome_of_replay(SAVED, other.result).state == "held"
-    other.add_gap(NotTested("the retry", "the call did not come again", SAVED.experiments[0]))
+    other.add_gaps([NotTested("the retry", "the call did not come again", SAVED.experiments[0])])
     assert outcome_of_replay(SAVED, other.result).state == "unchecked"
 
 
@@ -204,7 +207,7 @@ def test_a_server_is_never_away_together_with_its_caller():
 def test_a_call_is_optional_only_if_it_is_so_at_every_place_and_keeps_its_first_timeout():
     recorder, site = recorder_with("no-timeout"), usual_notes().sites[1]
     for is_optional, timeout_s in ((True, 2), (False, None), (True, 9)):
-        recorder.measure(site, is_optional=is_optional, timeout_s=timeout_s)
+        recorder.add_measurements([Measured(site, {"is_optional": is_optional, "timeout_s": timeout_s})])
     assert [(profile.is_optional, profile.timeout_s) for profile in recorder.result.calls] == [(False, 2)]
 
 

@@ -17,7 +17,7 @@ from shoal.trial.evidence.calls import Connection
 from shoal.trial.judge.recorder import ResultRecorder
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.saved import outcome_of_replay
-from shoal.trial.stage.copies import IsolationFailed, ProjectCopy
+from shoal.trial.stage.copies import ProjectCopy
 from shoal.trial.stage.final_check import checked_stage
 from shoal.trial.stage.further_copies import FurtherCopies
 from shoal.trial.stage.stage import ExperimentsStopped
@@ -34,12 +34,7 @@ def test_copies_give_the_rows_of_one_copy_in_less_than_half_the_time():
     alone, together = one.tried(outage_s=30), several.tried(outage_s=30, copies=4)
     assert ids_of(alone) == ids_of(together) == []
     assert [(row.name, row.effect) for row in together.rows] == [(row.name, row.effect) for row in alone.rows]
-    assert (alone.copies, together.copies, one.is_first_isolated, several.is_first_isolated) == (
-        1,
-        4,
-        False,
-        True,
-    )
+    assert (alone.copies, together.copies) == (1, 4)
     assert together.lasted_s < alone.lasted_s / 2
 
 
@@ -233,16 +228,6 @@ def test_waiting_for_another_copy_neither_causes_nor_hides_an_error(failures, br
         assert ids_of(notes(Hurt.service()).tried("db: kill")) == found
 
 
-def test_tests_that_fail_when_they_are_isolated_get_one_copy():
-    async def needs_real_files(connect):
-        assert not project.is_first_isolated
-        await add_and_count(connect)
-
-    project = notes(Web.service(), needs_real_files)
-    result = project.tried("db: *", copies=3, outage_s=60)
-    assert (ids_of(result), result.copies, "a private view" in result.notes[0]) == ([], 1, True)
-
-
 def test_a_repair_that_turns_a_repeated_job_into_a_lost_job_does_not_pass():
     experiments = ("worker -> db: kill the worker after RPUSH",)
     saved = SavedFinding(kind="repeated-job", service="worker", callee="db", experiments=experiments)
@@ -350,11 +335,11 @@ def test_a_project_that_crashes_without_a_fault_gets_no_experiment():
     assert result.logs.endswith("cron: exited, exit code 139\n  bad pointer")
 
 
-def test_a_machine_that_forbids_the_isolation_gets_one_copy():
+def test_a_folder_that_cannot_be_copied_gets_one_copy():
     project = notes(Web.service())
-    project.isolate_first_copy = mock.AsyncMock(side_effect=IsolationFailed("namespaces are forbidden"))
+    project.prepare_further_copies = mock.AsyncMock(side_effect=ExperimentsStopped("it is too large"))
     result = project.tried("db: *", copies=3, outage_s=60)
-    assert (ids_of(result), result.copies, "forbidden" in result.notes[0]) == ([], 1, True)
+    assert (ids_of(result), result.copies, "too large" in result.notes[0]) == ([], 1, True)
 
 
 def test_harm_whose_control_misses_its_call_is_undecided():

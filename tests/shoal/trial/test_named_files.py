@@ -1,0 +1,73 @@
+"""The files that a finding's tests name exist after the run, even if later runs of the tests delete them."""
+
+import os
+import shutil
+import time
+from pathlib import Path
+from unittest import mock
+
+import pytest
+
+from shoal.cli.try_runs import TryCommand
+from shoal.trial import named_files
+from shoal.trial.named_files import NamedFiles
+from tests.shoal.trial.applications import add_and_count, new_name, notes
+from tests.shoal.trial.test_recovery import wedging
+
+
+def test_the_trace_of_a_finding_outlasts_tests_that_empty_their_results(tmp_path, monkeypatch):
+    async def tests(connect):
+        shutil.rmtree("results", ignore_errors=True)
+        try:
+            await add_and_count(connect)
+        except OSError:
+            os.mkdir("results")
+            (trace := Path("results", f"{new_name()}.txt")).write_text(trace.stem)
+            raise AssertionError(f"see {trace}") from None
+
+    monkeypatch.chdir(tmp_path)
+    project = notes(wedging(), tests)
+    (row,) = project.tried("db: kill").rows
+    writer = mock.Mock(**{"save_scenario.return_value": None})
+    report = TryCommand(project.runner, mock.Mock(), writer, Path("shoal-try"), False).report(
+        is_interrupted=False
+    )
+    (saved,) = Path().rglob("*.txt")
+    assert (saved.parent, saved.read_text()) == (Path("shoal-try-files/db-kill/results"), saved.stem)
+    assert (f"see results/{saved.name}" in row.output, f"see {saved}" in "".join(report.summary)) == (
+        True,
+        True,
+    )
+
+
+@pytest.mark.parametrize(
+    ("name", "output"),
+    [
+        ("a/trace.zip", "Trace: \x1b[2ma/trace.zip\x1b[0m."),
+        ("a/trace.zip", "see file://FOLDER/a/trace.zip:12 for more"),
+        ("a/my shot.png", "saved as a/my shot.png"),
+        ("a/my shot.png", "the file 'a/my shot.png' has it \0"),
+    ],
+)
+def test_a_named_file_is_saved_only_if_it_has_changed(tmp_path, name, output):
+    (file := tmp_path / name).parent.mkdir()
+    file.write_text("first")
+    files, output = NamedFiles(str(tmp_path)), output.replace("FOLDER", str(tmp_path))
+    files.read_after_failure(output, time.time())
+    files.keep(output)
+    assert list(files.save_lost(output, tmp_path / "kept")) == []
+    file.write_text("later")
+    assert len(list(files.save_lost(output, tmp_path / "kept"))) == 1
+    assert (tmp_path / "kept" / name).read_text() == "first"
+
+
+@pytest.mark.parametrize(("age_s", "note"), [(0, "which was too large to keep"), (60, "")])
+def test_neither_a_large_file_nor_an_older_file_is_kept(tmp_path, monkeypatch, age_s, note):
+    monkeypatch.setattr(named_files, "RUN_BYTES_MAX", 1)
+    (tmp_path / "video").write_text("large")
+    files = NamedFiles(str(tmp_path))
+    files.read_after_failure("video", time.time() + age_s)
+    files.keep("video")
+    (tmp_path / "video").unlink()
+    assert "".join(files.save_lost("video", tmp_path)).rpartition(", ")[2] == note
+    assert list(tmp_path.iterdir()) == []
