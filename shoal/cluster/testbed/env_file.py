@@ -1,6 +1,6 @@
 """Builds the --env-file options that pass a project's env files and a scenario's variables to Compose.
 
-Compose reads only UTF-8, so an env file in another encoding is converted.
+Compose reads only UTF-8, with lines that end with LF or CRLF, so any other env file is converted.
 """
 
 from __future__ import annotations
@@ -28,14 +28,15 @@ def env_files_in(folders: Iterable[Path], working_folder: Path) -> list[Path]:
 
 @contextmanager
 def utf8_env_files(files: Sequence[Path]) -> Iterator[list[Path]]:
-    """Yield the files, with a temporary copy in place of each file that is not UTF-8. Raises Unsupported."""
+    """Yield the files, with a temporary copy in place of each that Compose misreads. Raises Unsupported."""
     with ExitStack() as copies:
         readable = []
         for file in files:
             content = b""
             with suppress(OSError):  # Compose reports that itself
                 content = file.read_bytes()
-            if b"\0" not in content and content.decode(errors="ignore").encode() == content:
+            is_utf8 = b"\0" not in content and content.decode(errors="ignore").encode() == content
+            if is_utf8 and b"\r" not in content.replace(b"\r\n", b""):
                 readable.append(file)
                 continue
             try:

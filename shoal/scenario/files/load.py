@@ -108,7 +108,7 @@ def read_file(
     value, positions = parse_yaml(text, str(path))
     if _is_compose_file(value):
         raise ScenarioError(
-            f'{path} is a Compose file: name it in a scenario, with a title and "compose: ./{path.name}" '
+            f'{path} is a Compose file: name it in a scenario, with "compose: ./{path.name}" '
             f"(docs/reference/experiments/compose-projects.md), "
             f'or let "{suggested_command(f"try {path}")}" choose the faults'
         )
@@ -188,7 +188,9 @@ def parse_yaml(text: str, name: str) -> tuple[Any, Positions]:
     except yaml.YAMLError as error:
         raise _make_error_at_position(name, (1, 1), f"invalid YAML: {error}") from None
     if root is None:
-        raise _make_error_at_position(name, (1, 1), "the file is empty: a scenario has at least a title")
+        raise _make_error_at_position(
+            name, (1, 1), 'the file is empty: give the scenario "containers" or "compose"'
+        )
     positions: Positions = {}
     value = _YamlConverter(name, positions).convert_node(root, ())
     try:

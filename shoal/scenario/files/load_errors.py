@@ -89,8 +89,10 @@ def list_step_syntaxes() -> Iterator[StepSyntax]:
 
 
 def _suggest_alternative(wrong: str, known: Sequence[str]) -> str:
-    if close := difflib.get_close_matches(wrong, known, 1, cutoff=0.7):
-        return f': did you mean "{close[0]}"?'
+    known = [word for word in known if word]  # an empty value stands for a key that is left out
+    by_lower_case = {word.lower(): word for word in known}
+    if close := difflib.get_close_matches(wrong.lower(), by_lower_case, 1, cutoff=0.7):
+        return f': did you mean "{by_lower_case[close[0]]}"?'
     return f": write one of {', '.join(known)}" if known else ""
 
 

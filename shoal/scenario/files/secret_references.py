@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -9,7 +10,10 @@ from typing import Any
 import msgspec
 
 from shoal.decoding import prepared
-from shoal.masking.known import REFERENCE, known_secrets
+from shoal.masking.known import REFERENCE, UnknownSecret, known_secrets
+from shoal.masking.rules import Source
+from shoal.node.text import TextDecodeError, decode_text
+from shoal.scenario.files.env_values import InvalidEnvFile, parse_env_values
 from shoal.scenario.files.projects import ReadModel
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.variables import is_permitted_variable
@@ -33,6 +37,7 @@ def with_secret_values(parsed: Any, beside: Path, read_model: ReadModel | None) 
     """Return a parsed scenario file with the value in place of each <secret:NAME>. Raises UnknownSecret.
 
     ``beside`` is the file's folder. If it has a Compose project, the references stay without ``read_model``.
+    A value comes from the environment, the project, the .env in ``beside``, or that of the working directory.
     """
     known_secrets.add_environment()
     if not REFERENCE.search(str(parsed)):
@@ -41,9 +46,11 @@ def with_secret_values(parsed: Any, beside: Path, read_model: ReadModel | None) 
         project = msgspec.convert(parsed, prepared(_ProjectKeys))
     except msgspec.ValidationError:
         return parsed  # the validation of the whole file names the line
-    if project.compose:
-        if read_model is None:
-            return parsed
+    if project.compose and read_model is None:
+        return parsed
+    names = {reference["name"] for reference in REFERENCE.finditer(str(parsed))}
+    problems = _learn_env_files(names - os.environ.keys(), [beside, Path.cwd()])
+    if project.compose and read_model is not None:
         files = [project.compose] if isinstance(project.compose, str) else project.compose
         first_values = {
             name: values[0]
@@ -51,7 +58,27 @@ def with_secret_values(parsed: Any, beside: Path, read_model: ReadModel | None) 
             if values and is_permitted_variable(name)
         }
         read_model([beside / file for file in files], variables=first_values)  # this learns its secrets
-    return _map_texts(parsed, known_secrets.resolve_references)
+    try:
+        return _map_texts(parsed, known_secrets.resolve_references)
+    except UnknownSecret as error:
+        raise UnknownSecret(". ".join([str(error), *problems])) from None
+
+
+def _learn_env_files(missing: set[str], folders: list[Path]) -> list[str]:
+    """Learn the .env of one folder after another, until no name is missing. Return why a file is unusable."""
+    problems, given = [], dict(os.environ)
+    for file in dict.fromkeys(folder.absolute() / ".env" for folder in folders):
+        if not (missing - given.keys() and os.path.isfile(file)):
+            continue
+        try:
+            values = parse_env_values(decode_text(file.read_bytes()), given)
+        except (OSError, TextDecodeError, InvalidEnvFile) as error:
+            problems.append(f"{file} cannot be read: {getattr(error, 'strerror', error)}")
+            continue
+        new = {name: value for name, value in values.items() if name not in given}
+        known_secrets.add_variables(new, Source.PASSED_IN)
+        given |= new
+    return problems
 
 
 def _map_texts(value: Any, change: Callable[[str], str]) -> Any:
