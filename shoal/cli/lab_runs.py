@@ -57,7 +57,7 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
             click.echo(f"{node}| {line}", err=True)
 
     with convert_lab_errors():
-        place = current_lab_folder()
+        place = lab_folder_to_run()
         if place.parsed_lab.cluster is None:
             with _prepare_run(place, run, seed, name if in_containers else "") as chosen:
                 result = chosen.play(chosen.settings, chosen.seed, MaelstromRunCallbacks(show))
@@ -134,7 +134,7 @@ def replay(
     given = {f"--{name.replace('_', '-')}": str(value) for name, value in sizes.items() if value is not None}
     notes = []
     with convert_lab_errors("playing"):
-        if (place := current_lab_folder()).parsed_lab.cluster is not None:
+        if (place := lab_folder_to_run()).parsed_lab.cluster is not None:
             raise click.UsageError(
                 f'this lab has no program: "{suggested_command("trace --help")}" shows how to follow packets'
             )
@@ -201,6 +201,17 @@ def _replay_result_as_json(result: Result, diagram: RunSequenceDiagram) -> dict[
         "events": msgspec.to_builtins([row for row, _ in diagram.event_rows(EVENTS_MAX)]),
         "excerpt": msgspec.to_builtins([line.as_terminal_row() for line in diagram.most_relevant_lines]),
     }
+
+
+def lab_folder_to_run() -> StudentLabFolder:
+    """Return the current lab folder, and warn if its programs would get packages of Shoal."""
+    from shoal.advice.borrowed_packages import describe_borrowed_packages
+
+    place = current_lab_folder()
+    remedy = "the grader installs no packages, so ask your teacher before you rely on that"
+    if warning := describe_borrowed_packages((), [place.folder], remedy):
+        click.echo(f"Warning: {warning}", err=True)
+    return place
 
 
 def current_lab_folder() -> StudentLabFolder:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 from click.shell_completion import CompletionItem
@@ -20,8 +20,13 @@ _BYTES = re.compile(r"(\d+)([km]?)b?", re.IGNORECASE)
 _DECIMAL = {"": 1, "k": 10**3, "m": 10**6, "g": 10**9}
 _BINARY = {"": 1, "k": 1 << 10, "m": 1 << 20}
 
+if TYPE_CHECKING:
+    ParamType = click.ParamType[Any]
+else:
+    ParamType = click.ParamType  # it takes no type argument in older versions of click
 
-class QuantityParam(click.ParamType[float]):
+
+class QuantityParam(ParamType):
     """A click parameter type for a number with a unit, such as 10s or 5%.
 
     ``read`` parses the text. If that fails, the error message shows ``hint`` to explain the format.
@@ -75,7 +80,7 @@ BYTES = QuantityParam(
 )
 
 
-class _TabCompletedNameParam(click.ParamType[str]):
+class _TabCompletedNameParam(ParamType):
     """A click parameter type that tab-completes a name, or a comma-separated list of names.
 
     The callback ``known`` supplies the names to choose from.

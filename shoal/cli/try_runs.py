@@ -25,6 +25,7 @@ from shoal.cluster.testbed.compose.runner import (
     read_model,
 )
 from shoal.cluster.testbed.compose_files import find_compose_files, locate_project
+from shoal.engines.python_warning import warn_in_command
 from shoal.masking.known import REFERENCE, known_secrets
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.schema.model import is_local_exec_step
@@ -105,6 +106,7 @@ def create_experiment_runner(
     if problem := next(iter(project.find_scenario_errors(scenario)), None):
         _, reason = problem
         raise Unsupported(f"this project cannot be tried: {reason}")
+    warn_in_command(scenario, locate_project(files).compose_files[0], prefers_originals=True)
     runner = ExperimentRunner(scenario, project, options, progress)
     runner.recorder.add_notes(*project.multi_host_notes(scenario))
     if options.command and not options.tester:

@@ -49,6 +49,7 @@ class Container:
         session = self._session
         session.run.script.mark_script_tests_containers()
         session.note(f"docker exec {self.name} {shlex.join(command)}")
+        session.python_warner.look_at_command(command)
         began = session.testbed.now()
         outcome = session.wait_for(session.docker.execute(self.name, command, timeout_s))
         session.run.script.record_command(self.name, command, began)

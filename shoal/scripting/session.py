@@ -18,6 +18,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from shoal.decoding import prepared
+from shoal.engines.python_warning import ScriptWarner
 from shoal.judge.verdict import Undecided, Verdict
 from shoal.machine import timeouts
 from shoal.node.errors import NodeError
@@ -82,7 +83,7 @@ class ScriptSession:
         self.known_at = 0.0
         """The time by which the other hosts know the newest container."""
         self.logs = ScriptLogReader(self._output)
-        self.runner = runner
+        self.runner, self.python_warner = runner, ScriptWarner(scenario.settings)
         self.has_wrong_history = False
         """Whether a workload has failed. If so, a slow machine does not excuse a failing `assert`."""
         self._steps, self._calls = itertools.count(1), itertools.count(-1, -1)
@@ -276,7 +277,8 @@ class ScriptSession:
             and step.node not in self.docker.living
         ):
             raise Refused(f"{step.node} does not run: start it first")
-        return with_absolute_folders(alone, Path.cwd()).timeline[0]
+        self.python_warner.look_at(alone := with_absolute_folders(alone, Path.cwd()))
+        return alone.timeline[0]
 
     def request(self, host: str, method: str, path: str, body: object = None) -> Any:
         """Send a request to a host's Engine API. Return the decoded JSON body, or None. Raises Refused."""

@@ -75,6 +75,7 @@ class ComposeAndTrafficMixin:
             )
         except Unsupported as error:
             raise Refused(str(error)) from None
+        session.python_warner.look_at(scenario)
         for note in project.multi_host_notes(scenario):
             output.warn_once(note)
         testbed.undo_first.append(running.compose_down)
@@ -172,6 +173,7 @@ class ComposeAndTrafficMixin:
                 self._session.wait_for(prepare_stores([spec], run.testbed, run.docker))
             except StepFailed as error:
                 raise Refused(str(error)) from None
+        self._session.python_warner.look_at(part)
         self._session.note(f"start the {call} {spec.name}")
         self._session.wait_for(run.add_partial_scenario(part, is_scripted=True))
 

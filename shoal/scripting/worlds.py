@@ -19,6 +19,7 @@ from shoal.cluster.testbed.play import play as play_live
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.engines.choice import create_engine
 from shoal.engines.engine import EngineOptions
+from shoal.engines.python_warning import ScriptWarner
 from shoal.guest.choice import load_scenario_and_choose_engine, require_engine
 from shoal.judge.verdict import Verdict
 from shoal.masking.known import known_secrets
@@ -220,6 +221,7 @@ def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool
         raise ValueError("a run is either live or in the guest kernel: leave out one of the two")
     if live:
         read = load(Path(scenario), read_model=read_model)
+        ScriptWarner(read.settings).look_at(read)
         if read.finding is None:
             return play_past_accepted_failures(
                 lambda variant: play_live(variant, seed=seed, local_images=True), read
@@ -229,6 +231,7 @@ def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool
         return play_finding(read, local_images=True)
     read, choice = load_scenario_and_choose_engine(Path(scenario), guest=guest)
     require_engine(read, choice, f"shoal.play({str(scenario)!r}, live=True)")
+    ScriptWarner(read.settings).look_at(read)
     if choice.is_guest:
         with closing(create_engine(Path(scenario), EngineOptions(guest=guest), choice)) as engine:
             result = engine.play_scenario(read, seed, None)

@@ -17,6 +17,12 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from shoal.advice.borrowed_packages import (
+    describe_borrowed_packages,
+    is_environment_made_for_shoal,
+    remedy_for_cluster,
+)
+
 from ...chaos.clock import FaultyClock
 from ...datapath.counters import Counters
 from ...errors import Failed, InvalidParameter, NodeError, TimedOut, Unavailable
@@ -82,7 +88,7 @@ class CrunRuntime:
         self._no_fast_path = no_fast_path
         self._crashed = crashed
         self._directory = directory
-        self._cache = cache
+        self._cache, self._python = cache, python
         self.trees = RootFileSystemProvider(cache, python)
         self._keeper: KeeperClient | None = None
         self._machine = replace(MachineProperties.current(), controllers=tuple(expected_cgroup_controllers()))
@@ -151,6 +157,7 @@ class CrunRuntime:
         warnings = [
             *await self._foreign_folders(container),
             *await self._hidden_python(container),
+            await self._borrowed_packages(container),
             await OwnIdChooser(container, keeper, sources).warning(),
         ]
         if any(mount.host_path == NAMESPACES for mount in container.mounts):
@@ -168,6 +175,15 @@ class CrunRuntime:
             return []
         tree = await self.trees.for_container(image_of_container(container))
         return limitations.describe_hidden_python([bind.source for bind in tree.binds], container.mounts)
+
+    async def _borrowed_packages(self, container: ContainerRecord) -> str:
+        is_python = image_of_container(container).root_filesystem_sources.base == "python"
+        if not (is_python and self._python is None and is_environment_made_for_shoal()):
+            return ""
+        sources = [Path(mount.source) for mount in self._bind_sources.mounts_of_machine(container.mounts)]
+        return await asyncio.to_thread(
+            describe_borrowed_packages, container.arguments, sources, remedy_for_cluster()
+        )
 
     async def unavailable_error(self, image: Image, mounts: Sequence[MountPoint]) -> NodeError | None:
         try:

@@ -19,6 +19,7 @@ from shoal.cli.output import (
     print_table,
     seed_option,
 )
+from shoal.cli.parameter_types import ParamType
 from shoal.cli.seeds import iter_runs_showing_progress, parse_seeds_option
 from shoal.cli.start_progress import ClusterStartProgress
 
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
 WIDTH_MAX = 96
 
 
-class IncidentNameParam(click.ParamType[str]):
+class IncidentNameParam(ParamType):
     """A click parameter type for the name of an incident, with tab completion."""
 
     name = "incident"

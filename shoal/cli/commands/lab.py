@@ -16,7 +16,7 @@ from click.core import ParameterSource
 
 from shoal.advice.suggestions import CLUSTER_VARIABLE, docker_env_command, suggested_command
 from shoal.cli.grades import GRADE_SEEDS_MAX, convert_lab_errors, print_grade
-from shoal.cli.lab_runs import current_lab_folder, replay, run_answer
+from shoal.cli.lab_runs import current_lab_folder, lab_folder_to_run, replay, run_answer
 from shoal.cli.output import CommandGroup, json_option, name_option, print_json, print_next_step, print_table
 from shoal.cli.seeds import parse_seeds_option
 from shoal.cli.terminal import print_progress, set_status_line
@@ -196,7 +196,7 @@ def check(seeds: str, name: str, as_json: bool) -> int:
     from shoal.course.grading import grade
 
     with convert_lab_errors("checking"):
-        place = current_lab_folder()
+        place = lab_folder_to_run()
         has_cluster = place.parsed_lab.cluster is not None
         chosen = dict.fromkeys(
             [place.student_seed, *parse_seeds_option(seeds, place.student_seed, limit=GRADE_SEEDS_MAX)]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
@@ -18,10 +19,12 @@ from shoal.cli.output import (
     name_option,
     seed_option,
 )
+from shoal.cli.parameter_types import ParamType
 from shoal.cli.results import ResultWriter, add_result_options
 from shoal.cli.seeds import add_seed_search_options, seed_search_from_options
 from shoal.maelstrom.adversary import LASTING_KINDS
 from shoal.maelstrom.faults import KINDS
+from shoal.maelstrom.programs.choice import ProgramInvocation
 from shoal.maelstrom.settings import CLIENTS_MAX, NODES_MAX, TIME_LIMIT_S_MAX, Limits, Settings
 
 WORKLOADS = (
@@ -55,7 +58,7 @@ class RawArgumentsCommand(click.Command):
         return super().parse_args(ctx, args)
 
 
-class ConcurrencyParam(click.ParamType[Any]):
+class ConcurrencyParam(ParamType):
     """The click type of --concurrency: "10" means ten clients in total, and "2n" means two per node."""
 
     name = "number"
@@ -74,7 +77,7 @@ class ConcurrencyParam(click.ParamType[Any]):
         return int(found[1]), bool(found[2])
 
 
-class CommaSeparatedList(click.ParamType[Any]):
+class CommaSeparatedList(ParamType):
     """A comma-separated list, optionally limited to ``choices``."""
 
     name = "list"
@@ -94,7 +97,7 @@ class CommaSeparatedList(click.ParamType[Any]):
         return words
 
 
-class AvailabilityParam(click.ParamType[Any]):
+class AvailabilityParam(ParamType):
     """The click type of --availability: the fraction of requests that must succeed. "total" means 1."""
 
     name = "fraction"
@@ -203,6 +206,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], writer: ResultWriter
         if options["program"].endswith(".go"):
             click.echo("Building the program. The first time, this takes a minute.", err=True)
         choice = choose(options["program"], arguments, trusts=not options["jail"])
+        _warn_of_shoals_python(choice, options)
         if options["clock"] == "virtual" and not choice.language:
             raise StartError(
                 f"{options['program']} cannot run on virtual time. "
@@ -306,3 +310,24 @@ def _settings_from_options(options: dict[str, Any]) -> Settings:
         cluster=options["name"] if options["in_containers"] else "",
         jail=Limits() if options["jail"] else None,
     )
+
+
+def _warn_of_shoals_python(choice: ProgramInvocation, options: dict[str, Any]) -> None:
+    from shoal.advice import borrowed_packages
+
+    remedy = "to use your own, write --bin {python} before the file, and leave out --jail"
+    if choice.language != "python":
+        return
+    if options["in_containers"]:
+        from shoal.cluster.record import load
+
+        if (cluster := load(options["name"])) and cluster.nodes[0].config.python:
+            return
+        remedy = borrowed_packages.remedy_for_cluster(options["name"])
+    elif Path(choice.interpreter).parent != Path(sys.executable).parent:
+        return
+    elif Path(options["program"]).absolute() == Path(choice.interpreter):
+        return  # the user has named this interpreter
+    program = Path(choice.command[0])
+    if warning := borrowed_packages.describe_imports_of_program(program, remedy):
+        click.echo(f"Warning: {warning}", err=True)

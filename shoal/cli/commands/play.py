@@ -55,6 +55,7 @@ def command(
 
     from shoal.cli.live_runs import LiveScenarioRunner
     from shoal.cluster.testbed.compose.runner import read_model
+    from shoal.engines.python_warning import warn_in_command
     from shoal.scenario.files.load import ScenarioError, load
     from shoal.scenario.worlds.testbed import Unsupported
 
@@ -62,6 +63,7 @@ def command(
     try:
         scenario = with_accepted_ids(load(file, read_model=read_model), options["accept"])
         scenario = structs.replace(scenario, settings={**scenario.settings, **python})
+        warn_in_command(scenario, file, name)
         if not writer.as_json:
             where = f"cluster {name}" if name else f"a new cluster of {scenario.nodes} hosts"
             click.echo(f"{scenario.title}: on {where}", err=True)

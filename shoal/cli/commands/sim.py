@@ -149,6 +149,7 @@ def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scen
 
     from shoal.engines.choice import create_engine
     from shoal.engines.engine import EngineOptions
+    from shoal.engines.python_warning import warn_in_command
     from shoal.guest.choice import load_scenario_and_choose_engine, require_engine
     from shoal.guest.progress import Progress
     from shoal.scenario.results import guest_run
@@ -172,6 +173,7 @@ def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scen
             raise click.UsageError(f"--{name} is for the guest kernel: {advice}")
     if options["replay"] and not guest_run.ID.fullmatch(options["replay"]):
         raise click.BadParameter("copy it from the command that the run has printed", param_hint="--replay")
+    warn_in_command(scenario, file)
     engine_options = EngineOptions(
         guest=options["guest"],
         python=options["python"],

@@ -142,6 +142,8 @@ def command(
     stopped = find_resumable_cluster(name)
     cluster = _start_or_resume(requested, stopped, is_simulated=is_simulated)
     warn_about_folders(cluster_names())
+    if cluster.nodes[0].config.python is None:
+        _warn_of_shoals_python()
     if cluster.is_simulated:
         click.echo(
             f'Its time stands still between commands: "{suggested_command("wait 5s", name)}" moves it.',
@@ -156,6 +158,13 @@ def command(
     print_next_step(f"{docker_env_command('node-1', name)} && {first}")
     if not detach:
         _run_in_foreground(cluster)
+
+
+def _warn_of_shoals_python() -> None:
+    from shoal.advice.borrowed_packages import OPTION, describe_borrowed_packages, find_users_environment
+
+    if warning := describe_borrowed_packages((), (), OPTION, find_users_environment()):
+        click.echo(f"Warning: in the image python, {warning}", err=True)
 
 
 def _given_options() -> set[str]:

@@ -44,6 +44,7 @@ def command(file: Path | None, seed: int | None, python: dict[str, str], name: s
     from msgspec.structs import replace
 
     from shoal.engines.engine import sim_command_for
+    from shoal.engines.python_warning import warn_in_command
     from shoal.node.config import ConfigError
     from shoal.node.errors import NodeError
     from shoal.scenario.faults.chaos import generate_scenario_for_seed
@@ -61,6 +62,7 @@ def command(file: Path | None, seed: int | None, python: dict[str, str], name: s
             scenario = generate_scenario_for_seed(load(file, simulated=True), seed or 0)
             click.echo(f"{scenario.title}: playing it ...", err=True)
             scenario = replace(scenario, settings=scenario.settings | python)
+            warn_in_command(scenario, file)
             source = SimulationPageSource(
                 scenario, seed or 0, f"{sim_command_for(file, python)} --seed {seed or 0}"
             )

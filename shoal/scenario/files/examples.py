@@ -5,16 +5,14 @@ from __future__ import annotations
 import shlex
 from pathlib import Path
 
-_SHOAL = Path(__file__).parents[2]
-FOLDERS = (_SHOAL / "examples", _SHOAL.parent / "examples")
-"""The folders of the examples: in an installed package, and in the repository."""
+from shoal.advice.borrowed_packages import EXAMPLES
 
 
 def example_hint(missing: Path) -> str:
     """Return a hint on how to copy Shoal's examples if the missing file is one of them, or else ""."""
     if missing.parts[:1] != ("examples",):
         return ""
-    for folder in FOLDERS:
+    for folder in EXAMPLES:
         if (folder.parent / missing).is_file():
             return f". It is one of Shoal's examples. Copy them here: cp -r {shlex.quote(str(folder))} ."
     return ""
