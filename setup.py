@@ -5,6 +5,9 @@ text files in their place, so the build never reads a link:
 
     wheel, sdist        take each part from its real place
     editable install    makes the links that are missing, because Python, mypy and import-linter follow them
+
+Both also copy the MQTT broker's packages from the build's environment to shoal.libs, beside the package. Only
+the broker's process imports them, so their pins do not touch the user's environment.
 """
 
 from __future__ import annotations
@@ -12,6 +15,7 @@ from __future__ import annotations
 import os
 import shutil
 from dataclasses import dataclass
+from importlib import metadata
 from pathlib import Path
 
 from setuptools import Command, setup
@@ -70,6 +74,31 @@ PARTS = (
     Part("examples", "shoal/examples", ("**/*",), is_linked=False),
     Part("requirements/runtime.lock", "shoal/course/runtime.lock", is_linked=False),
 )
+PRIVATE_FOLDER = "shoal.libs"
+PRIVATE_PACKAGES = ("amqtt", "dacite", "six", "transitions", "typing-extensions", "websockets")
+"""The broker, and what it imports beside Shoal's own requirements. All work as pure Python."""
+
+
+def copy_private_packages(target: Path) -> None:
+    """Replace a folder with the modules and licences of PRIVATE_PACKAGES. Raises FileError."""
+    try:
+        packages = [metadata.distribution(name) for name in PRIVATE_PACKAGES]
+    except metadata.PackageNotFoundError as error:
+        raise FileError(
+            f"the build needs the package {error.name}: build without --no-build-isolation, "
+            "or first install what [build-system] in pyproject.toml requires"
+        ) from None
+    shutil.rmtree(target, ignore_errors=True)
+    for package in packages:
+        for file in package.files or ():
+            if file.name.startswith("LICENSE"):
+                copy = target / "licenses" / f"{package.name}-{package.version}" / file.name
+            elif file.suffix == ".py" and ".." not in file.parts:
+                copy = target / file
+            else:
+                continue
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(file.locate(), copy)
 
 
 class BuildParts(Command):
@@ -84,6 +113,7 @@ class BuildParts(Command):
 
     def run(self) -> None:
         outputs = self.get_output_mapping()
+        copy_private_packages(Path("." if self.editable_mode else self.build_lib, PRIVATE_FOLDER))
         if self.editable_mode:
             for part in PARTS:
                 if part.is_linked:

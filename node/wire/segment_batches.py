@@ -2,8 +2,8 @@
 
 A batch is what the kernel takes with UDP_SEGMENT, and gives with UDP_GRO: datagrams of one size, back to
 back, of which the last may be shorter. Each has whole headers and checksums, so any VXLAN peer can read it.
-NumPy computes the fields of all segments at once. It is slow to import, so only nodes with peers on other
-machines import this module.
+NumPy computes the fields of all segments at once. It is optional and slow to import, so only nodes that have
+it, and have peers on other machines, import this module.
 
 Datagrams are joined only if cutting the result gives the same bytes again. So joining cannot repair a
 checksum that a fault has damaged, or hide a segment that is missing, repeated or out of order.

@@ -53,6 +53,8 @@ def files_in(folder: Path) -> dict[str, bytes]:
 def differences(source: str | Path, site: Path) -> list[str]:
     """Install, and name the files that are not as a developer's Python sees them."""
     run(*PIP, "install", *OFFLINE, "--no-compile", "--target", site, source)
+    broker = (site / "shoal.libs").rglob("*")
+    assert {"broker.py", "LICENSE.md"} <= {path.name for path in broker}
     found = files_in(site)
     expected = {name: data for name, data in files_in(ROOT).items() if not NOT_INSTALLED.search(name)}
     expected["shoal/course/runtime.lock"] = (ROOT / "requirements/runtime.lock").read_bytes()

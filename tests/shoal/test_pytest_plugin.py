@@ -20,8 +20,10 @@ ONE_SEED_FAILS = """
 
 
 @pytest.fixture(autouse=True)
-def _quiet(pytester: pytest.Pytester) -> None:
+def _quiet(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> None:
     """Another plugin of this project's tests warns of its own default."""
+    for blocked in ("node", "kvstore"):  # pytest 8 cannot start beside the None of tests/conftest.py
+        monkeypatch.delitem(sys.modules, blocked, raising=False)
     pytester.makeini("[pytest]\nasyncio_default_fixture_loop_scope = function")
 
 

@@ -6,7 +6,7 @@ that parameter's default value.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, MutableSequence
 from dataclasses import MISSING, fields
 from enum import StrEnum
 from typing import Any, TypeVar
@@ -62,9 +62,9 @@ def _fields_as_dict(message: Any) -> dict[str, Any]:
         if field.has_presence and not message.HasField(field.name):
             continue
         value = getattr(message, field.name)
-        if field.is_repeated and not isinstance(value, Mapping):
+        if isinstance(value, MutableSequence):  # older versions of protobuf have no field.is_repeated
             value = [_fields_as_dict(element) for element in value] if field.message_type else list(value)
-        elif field.message_type and not field.is_repeated:
+        elif field.message_type and not isinstance(value, Mapping):
             value = _fields_as_dict(value)
         values[field.name] = value
     return values

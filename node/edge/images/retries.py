@@ -78,7 +78,7 @@ async def call_with_retries(
 
 
 def _is_temporary(error: Exception) -> bool:
-    if isinstance(error, aiohttp.ClientConnectorError):  # neither a bad certificate nor a forbidden address
+    if isinstance(error, aiohttp.ClientConnectorError):  # neither a bad certificate nor a firewall's refusal
         return not isinstance(error, aiohttp.ClientSSLError) and not isinstance(
             error.os_error, PermissionError
         )

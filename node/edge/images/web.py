@@ -9,8 +9,11 @@ import socket
 import ssl
 from collections.abc import AsyncGenerator, Sequence
 from contextvars import ContextVar
+from typing import Any
 
 import aiohttp
+from aiohttp.abc import ResolveResult
+from aiohttp.connector import Connection
 from yarl import URL
 
 from shoal.machine import timeouts
@@ -25,7 +28,7 @@ from .proxies import InvalidProxySetting, proxy_for
 CONNECT_S = 10.0
 BROKEN = (aiohttp.ClientError, TimeoutError)
 _may_be_here = ContextVar("may_be_here", default=False)
-"""Whether this task's request may connect to this machine. The socket factory is not passed the request."""
+"""Whether this task's request may connect to this machine. The resolver is not passed the request."""
 
 
 class RequestBlocked(aiohttp.ClientError):
@@ -54,12 +57,14 @@ def new_http_session(named: Sequence[str] = (), *, verifies: bool = True) -> aio
     not decompress responses, because digests are computed over the compressed bytes. Only connecting has a
     timeout; retries.py adds timeouts for responses.
     """
+    # Middlewares and a socket factory would need aiohttp 3.12, and replace the user's older version.
+    redirects = aiohttp.TraceConfig()
+    redirects.on_request_redirect.append(_refuse_redirect_to_plain_http)
+    redirects.on_request_end.append(_refuse_redirect_to_plain_http)
     return aiohttp.ClientSession(
-        connector=aiohttp.TCPConnector(
-            ssl=verifies and _tls_context_with_system_cas(), socket_factory=_open_socket
-        ),
+        connector=_GuardedConnector(named, verifies and _tls_context_with_system_cas()),
         cookie_jar=aiohttp.DummyCookieJar(),  # with its session cookie, Harbor demands a CSRF token
-        middlewares=[functools.partial(_check_request_and_redirect, named)],
+        trace_configs=[redirects],
         timeout=aiohttp.ClientTimeout(connect=CONNECT_S * timeouts.timeout_scale_factor()),
         headers={"User-Agent": "shoal", "Accept-Encoding": "identity"},
         requote_redirect_url=False,
@@ -68,42 +73,66 @@ def new_http_session(named: Sequence[str] = (), *, verifies: bool = True) -> aio
     )
 
 
-async def _check_request_and_redirect(
-    named: Sequence[str], request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
-) -> aiohttp.ClientResponse:
-    """Send a request, as an aiohttp middleware that blocks unsafe targets and redirects.
+class _GuardedConnector(aiohttp.TCPConnector):
+    """Connects to this machine only on behalf of the user's own URLs in ``named``. Raises RequestBlocked.
 
-    A request may reach this machine only on behalf of the user's own URLs in ``named``. A redirect from HTTPS
-    to HTTP raises RequestBlocked. aiohttp calls the middleware again for each redirect.
+    aiohttp asks it again for each redirect.
     """
-    url = request.url
-    is_chosen = any(
-        is_loopback(chosen.host or "") or (chosen.scheme, chosen.host) == (url.scheme, url.host)
-        for chosen in map(URL, named)
-    )
-    if request.proxy and not is_chosen and _is_localhost_or_own_ip(url.host or ""):
+
+    def __init__(self, named: Sequence[str], tls: ssl.SSLContext | bool) -> None:
+        # An answer that was cached for an allowed request must not serve another request.
+        super().__init__(ssl=tls, resolver=_RemoteResolver(), use_dns_cache=False)
+        self._named = named
+
+    async def connect(self, req: aiohttp.ClientRequest, *arguments: Any, **options: Any) -> Connection:
+        host = req.url.host or ""
+        is_chosen = any(
+            is_loopback(chosen.host or "") or (chosen.scheme, chosen.host) == (req.url.scheme, host)
+            for chosen in map(URL, self._named)
+        )
+        # The resolver gets neither a numeric address, nor a name that the proxy looks up.
+        if not is_chosen and _is_localhost_or_own_ip(host, has_proxy=req.proxy is not None):
+            raise RequestBlocked(OWN_ADDRESS)
+        _may_be_here.set(is_chosen or req.proxy is not None)
+        return await super().connect(req, *arguments, **options)
+
+
+class _RemoteResolver(aiohttp.ThreadedResolver):
+    """Leaves this machine's addresses out of an answer. Raises RequestBlocked if no other address is left."""
+
+    async def resolve(self, *arguments: Any, **options: Any) -> list[ResolveResult]:
+        found = await super().resolve(*arguments, **options)
+        if _may_be_here.get():
+            return found
+        if remote := [result for result in found if not _is_localhost_or_own_ip(result["host"])]:
+            return remote
         raise RequestBlocked(OWN_ADDRESS)
-    _may_be_here.set(is_chosen or request.proxy is not None)
-    response = await send(request)
+
+
+async def _refuse_redirect_to_plain_http(
+    _session: object,
+    _context: object,
+    exchange: aiohttp.TraceRequestRedirectParams | aiohttp.TraceRequestEndParams,
+) -> None:
+    response = exchange.response
     target = response.headers.get("Location") or response.headers.get("URI") or ""
-    if url.scheme == "https" and response.status // 100 == 3 and URL(target).scheme not in ("", "https"):
+    is_redirect_from_https = response.url.scheme == "https" and response.status // 100 == 3
+    if is_redirect_from_https and URL(target).scheme not in ("", "https"):
         response.close()
         raise RequestBlocked("it redirects from HTTPS to plain HTTP, which is refused")
-    return response
 
 
-def _open_socket(address_info: aiohttp.AddrInfoType) -> socket.socket:
-    if not _may_be_here.get():
-        require_remote_address(str(address_info[4][0]))
-    return socket.socket(*address_info[:3])
+def _is_localhost_or_own_ip(host: str, *, has_proxy: bool = False) -> bool:
+    """Whether ``host`` is "localhost", or looks like an IP address and is not that of another machine.
 
-
-def _is_localhost_or_own_ip(host: str) -> bool:
-    """Whether ``host`` is "localhost" or a numeric IP address of this machine. No DNS lookup is made."""
+    No DNS lookup is made.
+    """
     try:
         require_remote_address(str(socket.getaddrinfo(host, 0, flags=socket.AI_NUMERICHOST)[0][4][0]))
-    except OSError as error:
-        return isinstance(error, PermissionError) or is_loopback(host.rstrip("."))
+    except socket.gaierror:
+        return is_loopback(host.rstrip(".")) or ":" in host or host.replace(".", "").isdigit()
+    except OSError as error:  # a proxy may reach an address to which this machine has no route
+        return isinstance(error, PermissionError) or not has_proxy
     return False
 
 

@@ -7,7 +7,7 @@ Datagrams that follow each other closely leave in one system call (send_batching
 arriving ones (UDP_GRO). On the wire each is a datagram of its own.
 
 A super-frame goes whole to a node of this machine (local_links.py). For any other peer it is cut only here,
-after all faults, and a node joins the datagrams as soon as they arrive (wire/segment_batches.py).
+after all faults. With NumPy, a node joins the datagrams as soon as they arrive (wire/segment_batches.py).
 
 The outer source port carries the inner flow's hash, so that a network between the nodes can spread
 flows over its links and still keep each in order (RFC 7348 section 5). A kernel's vtep does the same,
@@ -29,6 +29,7 @@ import struct
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
+from importlib.util import find_spec
 
 from ...chaos.delay_line import DelayedCallbackQueue
 from ...errors import Unavailable
@@ -219,7 +220,8 @@ class UdpUnderlay:
 
 def _choose_batch_functions(address: str) -> tuple[Callable[[SuperFrame], memoryview], Unpack]:
     """Return the functions with which the node at ``address`` cuts super-frames, and unpacks arrivals."""
-    if address.startswith("127."):  # its peers take super-frames whole, so it need not load NumPy
+    # Peers on loopback take super-frames whole. NumPy is optional: the datagrams are the same without it.
+    if address.startswith("127.") or find_spec("numpy") is None:
         return lambda frame: memoryview(b"".join(frame.split_into_frames())), split_batch
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # or NumPy starts a thread for each core
     from ...wire.segment_batches import BatchCodec

@@ -6,6 +6,7 @@ text or JSON, with a timestamp and the node's name.
 
 from __future__ import annotations
 
+import logging
 import sys
 from datetime import UTC, datetime
 from typing import Any
@@ -82,7 +83,9 @@ class TelemetryEventLogger:
         self._log = structlog.wrap_logger(
             self._output,
             processors=[structlog.processors.add_log_level, self._format_line],
-            wrapper_class=structlog.make_filtering_bound_logger(level),
+            wrapper_class=structlog.make_filtering_bound_logger(
+                logging.getLevelNamesMapping()[level.upper()]
+            ),
         ).bind(node=self._node)
 
     def _format_line(self, _output: object, _method: str, record: Any) -> str:

@@ -21,6 +21,11 @@ from shoal.node.edge.sockets import unix_socket
 
 NICENESS = 10
 """The broker's niceness, relative to that of the nodes and etcd (nice(1))."""
+PRIVATE_PACKAGES = Path(__file__).parents[3] / "shoal.libs"
+"""Where the build puts amqtt and what it imports (setup.py).
+
+As a requirement, amqtt would replace the user's websockets and other packages with the versions that it pins.
+"""
 
 
 class BrokerProcess:
@@ -69,11 +74,17 @@ async def serve(address: str) -> None:
     from amqtt.broker import Broker
     from amqtt.session import Session
 
-    class BrokerWithRetainedMessageFix(Broker):  # type: ignore[misc]  # amqtt has no types
-        """An amqtt broker that sends a client retained messages only for its own subscriptions.
+    class AnonymousBroker(Broker):  # type: ignore[misc]  # amqtt has no types
+        """An amqtt broker without logins. It sends a client retained messages only for its own subscriptions.
 
         Plain amqtt also sends those that match the subscriptions of other clients.
         """
+
+        async def _authenticate(self, session: Session, _listener: object) -> bool:
+            # Only the owner can open the socket, and a TCP port is the user's explicit choice.
+            # amqtt's plugin for this would import a compiled package, for the hashes of passwords.
+            session.is_anonymous = True
+            return True
 
         async def _publish_retained_messages_for_subscription(
             self, subscription: tuple[str, int], session: Session
@@ -90,11 +101,9 @@ async def serve(address: str) -> None:
     async def handle_connection(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await broker.external_connected(StreamReaderAdapter(reader), SocketWriter(writer), "default")
 
-    # No authentication: only the owner can open the socket, and a TCP port is the user's explicit choice.
-    anonymous = {"amqtt.plugins.authentication.AnonymousAuthPlugin": {"allow_anonymous": True}}
     is_socket = address.startswith("/")
     listener = {"type": "external" if is_socket else "tcp", "bind": address}
-    broker = BrokerWithRetainedMessageFix({"listeners": {"default": listener}, "plugins": anonymous})
+    broker = AnonymousBroker({"listeners": {"default": listener}, "plugins": {}})
     await broker.start()
     if is_socket:
         await asyncio.start_unix_server(handle_connection, sock=unix_socket.listen(Path(address)))
@@ -111,6 +120,7 @@ def _should_log(record: logging.LogRecord) -> bool:
 def main() -> None:
     """Run the broker at low priority: python -m shoal.cluster.live.broker ADDRESS"""
     os.nice(NICENESS)
+    sys.path.insert(0, str(PRIVATE_PACKAGES))
     logging.basicConfig(level=logging.ERROR, format="%(asctime)s %(message)s")
     logging.getLogger("amqtt.broker").addFilter(_should_log)
     asyncio.run(serve(sys.argv[1]))

@@ -9,6 +9,7 @@ from urllib.parse import quote
 import pymongo
 from pymongo import MongoClient, WriteConcern
 from pymongo.collection import Collection
+from pymongo.common import VALIDATORS
 from pymongo.errors import OperationFailure
 from pymongo.read_concern import ReadConcern
 
@@ -33,6 +34,8 @@ SERVER_TIMEOUT_FACTOR = 2
 """After this many of the client's timeouts, the server gives up an operation, too (maxTimeMS)."""
 TEMPORARY_SERVER = "docker-entrypoint-temp-mongod.pid"
 """The PID file of the server that the official image runs on the usual port while it creates the users."""
+_NO_ADAPTIVE_RETRIES: dict[str, Any] = {"maxAdaptiveRetries": 0} if "maxadaptiveretries" in VALIDATORS else {}
+"""An older PyMongo makes no such retries, and refuses the option."""
 _NOISE = re.compile(r"/\S+/server\.sock:? ?|(, full error| \(configured timeouts|, Timeout): .*", re.DOTALL)
 
 
@@ -51,10 +54,10 @@ class MongodbSession(Session):
             directConnection=True,
             retryReads=False,
             retryWrites=False,
-            maxAdaptiveRetries=0,
             serverMonitoringMode="poll",
             heartbeatFrequencyMS=3_600_000,
             serverSelectionTimeoutMS=int(self.timeout_s * 1000),
+            **_NO_ADAPTIVE_RETRIES,
         )
         self.cleanup.callback(self._client.close)
         self._database = self._client[self.login.database or OWN_DATABASE]

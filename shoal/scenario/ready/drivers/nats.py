@@ -6,10 +6,12 @@ import asyncio
 import json
 import socket
 from base64 import b64decode
+from collections.abc import Coroutine
 from typing import Any
 
 from nats import errors
 from nats.aio.client import Client
+from nats.aio.msg import Msg
 from nats.js.api import Header
 
 from shoal.scenario.docker.commands import NO_ANSWER
@@ -19,6 +21,7 @@ from shoal.scenario.ready.session import OTHER_VALUE, AccessDenied, NoEffect, Se
 NO_MESSAGE, NO_STREAM, WRONG_LAST_SEQUENCE = (10037,), (10059,), (10071, 10164)
 """Values of `err_code` (nats-server: server/errors.json)."""
 REPLICAS_USUAL, REPLICAS_MAX = 3, 5
+CLOSED_POLL_S = 0.02
 
 
 class _TunnelLoop(asyncio.SelectorEventLoop):
@@ -40,7 +43,6 @@ class NatsSession(Session):
     """Keeps each element of a set, and each register, as the last message of the subject STORE.NUMBER."""
 
     has_own_timeout = True
-    _asking: asyncio.Task[Any] | None = None
 
     def connect(self) -> None:
         tunnel, login = self.tunnels.open(), self.login
@@ -53,7 +55,6 @@ class NatsSession(Session):
         self.cleanup.callback(lambda: runner.run(self._client.close()))
         connecting = self._client.connect(
             error_cb=_ignore_error,
-            closed_cb=self._cancel_request,
             allow_reconnect=False,
             user=login.user or None,
             password=login.password if login.user else None,
@@ -66,10 +67,16 @@ class NatsSession(Session):
                 raise AccessDenied(str(error)) from None
             raise
 
-    async def _cancel_request(self) -> None:
-        """End the open request when the connection ends. The driver would wait for its timeout."""
-        if self._asking is not None:
-            self._asking.cancel()
+    async def _reply_unless_closed(self, request: Coroutine[Any, Any, Msg]) -> Msg:
+        """End a request when the connection ends. The driver would wait for its timeout.
+
+        This polls, because older drivers do not call `closed_cb` if the server ends the connection.
+        """
+        asking = self._loop.create_task(request)
+        while not (await asyncio.wait([asking], timeout=CLOSED_POLL_S))[0]:
+            if self._client.is_closed:
+                asking.cancel()
+        return asking.result()
 
     def has_store(self, store: str) -> bool:
         if not self._server_info.get("jetstream"):
@@ -136,9 +143,8 @@ class NatsSession(Session):
     ) -> Any:
         """Send a request, and return its reply; None if that is an error with a code in ``tolerated``."""
         asking = self._client.request(subject, json.dumps(body).encode(), self.timeout_s, headers=headers)
-        self._asking = self._loop.create_task(asking)
         try:
-            reply = json.loads(self._loop.run_until_complete(self._asking).data)
+            reply = json.loads(self._loop.run_until_complete(self._reply_unless_closed(asking)).data)
         except errors.NoRespondersError as error:
             raise Unconfirmed(str(error)) from None
         except errors.TimeoutError:

@@ -7,6 +7,7 @@ from typing import Any, TypeAlias
 
 import redis
 from redis import exceptions
+from redis.connection import DefaultParser
 
 from shoal.scenario.models.base import Request
 from shoal.scenario.ready.session import (
@@ -25,11 +26,34 @@ REJECTIONS = ("ASK", "CLUSTERDOWN", "MASTERDOWN", "MISCONF", "MOVED", "NOREPLICA
 COMPARE_AND_SET = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('set', KEYS[1], ARGV[2])"
 
 
+class _Parser(DefaultParser):  # type: ignore[misc, valid-type]
+    """Keeps the code of each error reply. Which codes redis-py removes or knows depends on its version."""
+
+    def parse_error(self, response: str) -> Exception:
+        error: Exception = super().parse_error(response)
+        return _ErrorReply(response) if isinstance(error, exceptions.ResponseError) else error
+
+
+class _ErrorReply(exceptions.ResponseError):
+    """An error reply that leaves the connection usable. Its text begins with its code."""
+
+    def __init__(self, response: str) -> None:
+        super().__init__(response)
+        self.code, _, self.detail = response.partition(" ")
+
+
 class _TunnelConnection(redis.Connection):
     """A connection over a socket that is already open. It cannot reconnect."""
 
     def __init__(self, tunnel: socket.socket) -> None:
-        super().__init__(protocol=2, socket_timeout=None, driver_info=None)  # type: ignore[no-untyped-call]
+        resp2 = {"protocol": 2} if redis.VERSION >= (5,) else {}  # earlier versions have no other protocol
+        super().__init__(  # type: ignore[no-untyped-call]
+            socket_timeout=None,
+            parser_class=_Parser,
+            # The usual handshake sends commands before the session has logged in.
+            redis_connect_func=lambda _: self._parser.on_connect(self),
+            **resp2,
+        )
         self._tunnel = tunnel
 
     def _connect(self) -> socket.socket:
@@ -95,14 +119,15 @@ class RedisSession(Session):
         """Send commands together to the server of the key ``name``. Only the first may change that key."""
         server = self._owners.get(name, self.tunnels.server)
         replies = self._exchange(server, commands)
-        if isinstance(moved := replies[0], exceptions.MovedError):
-            self._owners[name] = moved.host or server[0], moved.port
+        if _error_code(replies[0]) == "MOVED":
+            host, _, port = replies[0].detail.partition(" ")[2].rpartition(":")  # SLOT HOST:PORT
+            self._owners[name] = host or server[0], int(port)
             replies = self._exchange(self._owners[name], commands)
-        if isinstance(replies[0], exceptions.ReadOnlyError) and self.consistency != "local":
+        if _error_code(replies[0]) == "READONLY" and self.consistency != "local":
             raise NotPrimary
         for number, reply in enumerate(replies):
-            if isinstance(reply, exceptions.ResponseError):
-                is_rejected = number == 0 and reply.status_code in REJECTIONS
+            if isinstance(reply, _ErrorReply):
+                is_rejected = number == 0 and reply.code in REJECTIONS
                 raise (NoEffect if is_rejected else Unconfirmed)(str(reply))
         return replies
 
@@ -112,7 +137,7 @@ class RedisSession(Session):
         for _ in commands:
             try:
                 replies.append(connection.read_response())
-            except exceptions.ResponseError as error:
+            except _ErrorReply as error:
                 replies.append(error)
         return replies
 
@@ -133,5 +158,9 @@ class RedisSession(Session):
             (reply,) = self._exchange(server, (command,))
         except exceptions.AuthenticationError as error:
             raise AccessDenied(str(error)) from None
-        if isinstance(reply, exceptions.ResponseError) and reply.status_code not in REJECTIONS:
+        if isinstance(reply, _ErrorReply) and reply.code not in REJECTIONS:
             raise reply
+
+
+def _error_code(reply: object) -> str:
+    return reply.code if isinstance(reply, _ErrorReply) else ""
