@@ -50,5 +50,7 @@ def lines_run_for(verb, count):
 
 
 @pytest.mark.parametrize("verb", ["GET", "POST"])
-def test_four_times_as_many_paths_take_four_times_the_work(verb):
-    assert lines_run_for(verb, 120) < 4.1 * lines_run_for(verb, 30)
+def test_each_further_path_takes_the_same_work(verb):
+    lines_run_for(verb, 1)  # fills caches
+    few, more, most = (lines_run_for(verb, count) for count in (20, 50, 80))
+    assert most - more < 1.01 * (more - few)

@@ -2,6 +2,8 @@
 
 import asyncio
 import itertools
+import math
+from contextlib import suppress
 from dataclasses import replace
 from unittest import mock
 
@@ -12,7 +14,7 @@ from shoal.scenario.play.run import Run
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.judge.views import FAILED_IN_VIEW
 from shoal.trial.plan.schedule import FIRST_COPY, Schedule
-from tests.shoal.trial.applications import Web, add_and_count, new_name, notes, request
+from tests.shoal.trial.applications import Web, add_and_count, jobs, new_name, notes, request, worker
 from tests.shoal.trial.logs import call, listing, run_of
 from tests.shoal.trial.simulated import ids_of, in_view, now
 from tests.shoal.trial.test_recovery import wedging
@@ -179,3 +181,31 @@ def test_a_slow_recovery_that_a_further_copy_does_not_wait_for_is_no_finding():
     project = notes(Slow.service())
     result = tried(project, "db: kill", settle_s=20)
     assert (ids_of(result), result.notes, started(project)) == ([], (), ["db: kill"] * 2)
+
+
+def test_a_view_that_breaks_during_a_fault_is_not_taken_for_its_effect():
+    numbers = itertools.count()
+
+    async def tests(connect):
+        await asyncio.sleep(1)
+        with suppress(OSError):
+            await request(connect, "GET", new_name())
+        await add_and_count(connect)
+        assert not (in_view.get() and next(numbers))
+
+    (row,) = tried(notes(Web.service(), tests), "*hold reply to LLEN").rows
+    assert row.effect == "unaffected"
+
+
+def test_a_control_that_fails_only_in_a_view_hides_no_finding():
+    project, numbers = jobs(worker(redelivers_after_s=math.inf)), itertools.count()
+    usual_tests = project.tests
+
+    async def tests(connect):
+        if in_view.get() and next(numbers) == 1:
+            await request(connect, "GET", new_name())
+            raise AssertionError
+        await usual_tests(connect)
+
+    project.tests = tests
+    assert ids_of(tried(project, "*kill during a job", outage_s=4)) == ["lost-job:worker:db"]

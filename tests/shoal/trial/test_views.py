@@ -177,8 +177,11 @@ async def test_tests_in_a_view_go_on_after_each_pause(tmp_path, folder):
     views.take_snapshot(tmp_path / "clusters/first")
     with views.open_view(tmp_path / "clusters/second", []) as (place, _):
         commands.prefix = place.prefix
-        tests = asyncio.create_task(commands.run(("sh", "-c", "sleep 0.3; exit 3"), str(folder), TIMEOUT_S))
-        for is_paused in (True, False) * 8:
-            await asyncio.sleep(0.02)
-            commands.set_paused(is_paused=is_paused)
-        assert (await tests).code == 3
+        for _ in range(5):
+            tests = asyncio.create_task(
+                commands.run(("sh", "-c", "sleep 0.1; exit 3"), str(folder), TIMEOUT_S)
+            )
+            for is_paused in (True, False):
+                await asyncio.sleep(0.03)
+                commands.set_paused(is_paused=is_paused)
+            assert (await tests).code == 3
