@@ -39,6 +39,8 @@ def counts_in_view(judgement: Judgement, case: Case, healed: float) -> bool:
         return True
     if case.options.fail_on == "fails" or _has_gap_from_failure(case):
         return False
+    if case.record.all_of(records.KnownCause):  # wrong data shows in no call
+        return True
     return all(run.began < healed or _shows_trouble(run, case.usual) for run in failed)
 
 

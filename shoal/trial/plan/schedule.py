@@ -135,6 +135,9 @@ class Schedule:
             return copy == FIRST_COPY
         return self._owners.get(_series_of(experiment), copy) == copy
 
+    def _is_being_killed(self, services: Collection[str]) -> bool:
+        return any(other.method is Method.KILL and other.service in services for other in self._under_way)
+
     def _rank(self, experiment: Experiment, copy: int, *, has_waits: bool) -> tuple[int, int]:
         """Return a key by which a copy's best choice sorts first. Equal keys keep the order of the plan."""
         method = experiment.method
@@ -150,6 +153,8 @@ class Schedule:
         if method in HOLDS:
             is_holder = copy in self._holders or len(self._holders) < HOLDERS_MAX
             return (1, 1) if is_holder else (4, 0)
+        if method is Method.NEW_ADDRESS and self._is_being_killed(experiment.services):
+            return 2, len(LONGEST_FIRST)  # after a breakage, it would only wait for the result of that kill
         if method in LONGEST_FIRST:
             return 2, LONGEST_FIRST.index(method)
         return 3, method is not Method.LOSE_HOST
