@@ -47,10 +47,20 @@ class Server:
         with socket.socket() as probe:
             return probe.connect_ex((self.host, self.port)) == 0
 
+    def is_stopped(self) -> bool:
+        """Return whether SIGSTOP has reached every thread of the server and of its children."""
+        states = [file for pid in self._pids() for file in Path(f"/proc/{pid}/task").glob("*/stat")]
+        with contextlib.suppress(OSError):  # a thread has just ended
+            return all(file.read_text().rpartition(") ")[2][0] in "TZ" for file in states)
+        return False
+
+    def _pids(self) -> list[int]:
+        children = Path(f"/proc/{self.pid}/task/{self.pid}/children").read_text().split()
+        return [self.pid, *map(int, children)]
+
     def send_signal(self, number: int) -> None:
         """Signal the server and its children. Those of PostgreSQL have left its process group."""
-        children = Path(f"/proc/{self.pid}/task/{self.pid}/children").read_text().split()
-        for pid in (self.pid, *map(int, children)):
+        for pid in self._pids():
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, number)
 

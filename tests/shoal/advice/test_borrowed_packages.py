@@ -145,7 +145,8 @@ def test_a_script_is_warned_once_and_still_passes(shoals_environment, jails):
 def test_a_command_warns_unless_the_user_has_chosen(project, command, jails, crun):
     app = {"on": "node-1", "image": "python", "files": "app", "command": ["python", "main.py"]}
     (project / "s.yaml").write_text(json.dumps({"nodes": 1, "containers": {"app": app}}))
-    assert WARNING in run_shoal(command, "s.yaml").stderr
+    warned = run_shoal(command, "s.yaml")
+    assert (warned.returncode, WARNING in warned.stderr) == (0, True), warned.stdout + warned.stderr
     assert WARNING not in run_shoal(command, "s.yaml", "--python", sys.executable).stderr
 
 

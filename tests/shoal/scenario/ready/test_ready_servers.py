@@ -173,7 +173,9 @@ async def test_a_client_tells_confirmed_failed_and_unknown_operations_apart(syst
         assert kind_of(await patient.write("cas", (1, 3))) == (Outcome.FAILED, NoEffect)
         assert await impatient.read() == 2, "no failed write has had an effect"
 
-        server.send_signal(signal.SIGSTOP)
+        while not server.is_stopped():
+            server.send_signal(signal.SIGSTOP)
+            await asyncio.sleep(0.01)
         open_write = asyncio.ensure_future(patient.write("write", 4))
         assert (await impatient.write("write", 5, timeout_s=0.5)).outcome is Outcome.UNKNOWN
         assert not open_write.done()
