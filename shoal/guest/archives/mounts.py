@@ -16,6 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from shoal.advice.suggestions import suggested_command
 from shoal.guest.archives.cpio import CpioWriter, walk_sorted
 from shoal.guest.dates import certificate_validity_dates
 from shoal.guest.inputs import RunInputHash
@@ -79,7 +80,8 @@ def paths_used_with_own_id(project: ComposeProjectOnHosts, image_users: Mapping[
 def describe_writable_mounts(project: ComposeProjectOnHosts) -> Iterator[str]:
     """Yield a note if services can write to mounts, because no seed may change the input of the next one."""
     if services := ", ".join(dict.fromkeys(bind.service for bind in binds_of(project) if bind.is_writable)):
-        yield f"the mounts of {services} are copies in the guest: to get written files, use shoal play"
+        play = suggested_command("play")
+        yield f"the mounts of {services} are copies in the guest: to get written files, use {play}"
 
 
 def _mount_source_fields(model: Mapping[str, Any]) -> Iterator[tuple[dict[str, str], str]]:
