@@ -218,14 +218,26 @@ def test_only_the_data_of_a_database_is_deleted(sh):
 
 
 @pytest.mark.long
-def test_in_a_shared_data_folder_the_owner_tells_the_files_of_the_server(sh):
+def test_a_backup_into_a_data_folder_survives_whoever_owns_it(sh):
     services = {
         "db": {**SERVER, "volumes": ["./data:/var/lib/mysql"]},
         "backup": {**IDLE, "volumes": ["./data:/d"]},
     }
-    sh.write(services, [("db", "echo test >>/var/lib/mysql/rows"), ("backup", "cp /d/rows /d/backup")])
+    sh.write(services, [("backup", "cp /d/rows /d/backup"), ("db", "chown 999 /var/lib/mysql/backup")])
     sh.play()
-    assert sh("ls home/_kept/*; cat home/_kept/*/backup").split() == ["backup", "mine", "test"]
+    assert sh("ls home/_kept/*; cat home/_kept/*/backup").split() == ["backup", "mine"]
+
+
+@pytest.mark.long
+def test_a_part_of_a_copy_is_mounted_by_itself(sh):
+    services = {
+        "db": {"image": "redis:built-in", "volumes": ["./redis:/data"]},
+        "backup": {**IDLE, "volumes": ["./redis/backups:/backups"], "stop_grace_period": "0s"},
+    }
+    sh.write(services, [("backup", "cd /backups; touch dump.rdb report.txt")], place={"backup": "node-2"})
+    # Without a plugin, Shoal prefers the distribution's Compose, which is older than that of the tests.
+    sh("cd app; DOCKER_CONFIG=$PWD/none shoal play s.yaml --name default")
+    assert sh("cd app/redis; find . -type f | sort").split() == ["./backups/dump.rdb", "./backups/report.txt"]
 
 
 @pytest.mark.long

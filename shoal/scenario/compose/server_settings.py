@@ -15,6 +15,16 @@ from shoal.scenario.compose.deploy import Service
 from shoal.scenario.compose.names import Model
 
 CONFIG_SUFFIXES = (".cfg", ".cnf", ".conf", ".ini", ".json", ".properties", ".toml", ".xml", ".yaml", ".yml")
+CONFIG_OPTIONS = (
+    "c",
+    "config",
+    "config_file",
+    "defaults_extra_file",
+    "defaults_file",
+    "etcd_config_file",
+    "f",
+)
+"""The options and variables that name a configuration file."""
 CONFIG_BYTES_MAX = 1 << 20
 DATA_VARIABLES = ("ETCD_DATA_DIR", "PGDATA")
 """The environment variables among the ``data_settings``. A variable such as DIR means nothing to a server."""
@@ -37,16 +47,18 @@ class ServerKind:
     """Those that put a part of the data elsewhere, such as the write-ahead log."""
     marks: tuple[Mark, ...] = ()
     """Once the server has stored anything in a folder, the folder has a file with one of these marks."""
-    part_marks: tuple[str, ...] = ()
-    """Those that mark a part of the data which no setting names, such as a tablespace."""
     own_files: tuple[str, ...] = ()
     """Patterns for all that the server writes into its data directory; empty if that can have any name."""
     file_settings: tuple[str, ...] = ()
     """The settings that give one of those files another name."""
-    uses_working_directory: bool = False
+    default_directory: str = ""
+    """The data directory if no setting names one, from the working directory; "" if it is unknown."""
+    is_self_contained: bool = False
+    """Whether the server uses no folder but its data directory, and no file in it but ``own_files``."""
 
 
 _REDIS_FILES = ("dump.rdb", "appendonlydir", "appendonly.aof", "nodes.conf", "temp-*.rdb", "temp-*.aof")
+_WAL_SEGMENT = f"*{'[0-9A-F]' * 24}*"
 _POSTGRES_FILES = (
     "PG_VERSION", "base", "current_logfiles", "global", "postgresql.auto.conf", "postgresql.conf",
     "postmaster.opts", "postmaster.pid", "standby.signal",
@@ -62,19 +74,20 @@ _MYSQL = ServerKind(
         "innodb_undo_directory", "log_bin", "relay_log",
     ),
     marks=("ibdata*", "ib_logfile*", "#innodb_redo", "undo_0*", "*.ibd", "*.index", "aria_log_control"),
-    part_marks=("ibdata*", "ib_logfile*", "#innodb_redo", "undo_0*", "*.ibd", "*.index"),
+    default_directory="/var/lib/mysql",
 )  # fmt: skip
 KINDS = {
     "etcd": ServerKind(("data_dir", "etcd_data_dir"), ("wal_dir", "etcd_wal_dir"), marks=("member", "*.wal")),
     "mariadb": _MYSQL,
-    "mongodb": ServerKind(("dbpath", "storage.dbpath"), marks=("WiredTiger*", "*.wt")),
+    "mongodb": ServerKind(
+        ("dbpath", "storage.dbpath"), marks=("WiredTiger*", "*.wt"), default_directory="/data/db"
+    ),
     "mysql": _MYSQL,
     "nats": ServerKind(("sd", "store_dir", "store", "storedir"), marks=("jetstream",)),
     "postgres": ServerKind(
         ("D", "data_directory", "pgdata"),
         ("postgres_initdb_waldir", "waldir"),
-        marks=("PG_VERSION", "PG_[0-9]*_[0-9]*", "archive_status"),
-        part_marks=("PG_[0-9]*_[0-9]*", "archive_status"),
+        marks=("PG_VERSION", "PG_[0-9]*_[0-9]*", "archive_status", _WAL_SEGMENT, "*.history"),
         own_files=_POSTGRES_FILES,
     ),
     "redis": ServerKind(
@@ -82,7 +95,8 @@ KINDS = {
         marks=("*.rdb", "*.aof", "*.aof.manifest", "nodes.conf", b"REDIS00", b"*2\r\n$6\r\nSELECT"),
         own_files=_REDIS_FILES,
         file_settings=("appenddirname", "appendfilename", "cluster_config_file", "dbfilename"),
-        uses_working_directory=True,
+        default_directory=".",
+        is_self_contained=True,
     ),
 }
 """By the name of the system in schema/systems.py."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import Any
 
@@ -12,6 +12,7 @@ from shoal.scenario.compose import databases
 from shoal.scenario.compose.binds import binds_of, declared_data_folders
 from shoal.scenario.compose.placed import ComposeProjectOnHosts
 from shoal.scenario.compose.server_settings import (
+    CONFIG_OPTIONS,
     CONFIG_SUFFIXES,
     DATA_VARIABLES,
     KINDS,
@@ -24,8 +25,8 @@ from shoal.scenario.schema.systems import SYSTEMS
 
 STOCK_ENTRYPOINTS = ("docker-entrypoint.sh", "entrypoint.sh")
 NOT_DATA = (
-    "/docker-entrypoint-initdb.d", "/etc", "/logs", "/mosquitto/log", "/opt/emqx/log", "/run",
-    "/usr/local/etc", "/var/log", "/var/run",
+    "/docker-entrypoint-initdb.d", "/etc", "/mosquitto/log", "/opt/emqx/log", "/run", "/usr/local/etc",
+    "/var/log", "/var/run",
 )  # fmt: skip
 """Where a server has its settings, sockets and logs, also if its image declares a volume there."""
 COMPLETED = "service_completed_successfully"
@@ -57,11 +58,6 @@ class ServiceFacts:
         return is_stock and service.get("entrypoint") is None and (has_only_options or self._names_config)
 
     @cached_property
-    def is_awaited(self) -> bool:
-        """Whether another service depends on this service while it runs."""
-        return any(condition != COMPLETED for condition in self._conditions_of_dependents)
-
-    @cached_property
     def is_client(self) -> bool:
         """Whether the service runs the user's tests, or nothing but a server's client programs."""
         programs = self._own_programs - databases.WAITING_PROGRAMS
@@ -70,15 +66,17 @@ class ServiceFacts:
 
     @cached_property
     def serves_nobody(self) -> bool:
-        """Whether the Compose file declares a job, a waiting container or a user of another service."""
-        service = self._service
-        check = service.get("healthcheck")
-        if self.runs_server or self.is_awaited or service.get("ports") or service.get("expose"):
+        """Whether the service only waits, or all services that depend on it wait for its end."""
+        conditions = set(self._conditions_of_dependents)
+        if (
+            self.runs_server
+            or conditions - {COMPLETED}
+            or self._service.get("ports")
+            or self._service.get("expose")
+        ):
             return False
         only_waits = bool(self._own_programs) and self._own_programs <= databases.WAITING_PROGRAMS
-        needs_server = any(how["condition"] != COMPLETED for how in service.get("depends_on", {}).values())
-        is_user = needs_server and not (check and not check.get("disable"))
-        return only_waits or is_user or COMPLETED in self._conditions_of_dependents
+        return only_waits or COMPLETED in conditions
 
     @cached_property
     def kind(self) -> ServerKind:
@@ -94,20 +92,35 @@ class ServiceFacts:
         return (*by_program, *by_image, OTHER_KIND)[0]
 
     @cached_property
-    def has_known_settings(self) -> bool:
-        """Whether a known server starts without a script, and all its configuration files can be read."""
+    def data_directory(self) -> str:
+        """The server's data directory if its settings are known, and otherwise "".
+
+        They are known if a known server starts without a script, and is given no unread file.
+        """
         words = [*self._entrypoint, *self._command]
         has_stock_entrypoint = bool(words) and posixpath.basename(words[0]) in STOCK_ENTRYPOINTS
         if has_stock_entrypoint and self._service.get("entrypoint") is None:
             words = words[1:]
         first = next(iter(words), "")
-        is_direct = posixpath.basename(first) in databases.PROGRAMS - {"patroni", "pg_ctlcluster"}
-        is_direct |= has_stock_entrypoint and (first.startswith("-") or self._names_config)
-        unread = [
-            word for word in self._words if word.endswith(CONFIG_SUFFIXES) and word not in self._configs
-        ]
+        if posixpath.basename(first) in databases.PROGRAMS - {"patroni", "pg_ctlcluster"}:
+            words = words[1:]
+        elif not (has_stock_entrypoint and (first.startswith("-") or self._names_config)):
+            return ""
+        directories = set(self._named_directories or self._default_directories)
+        return directories.pop() if len(directories) == 1 and not self._has_unread_files(words) else ""
+
+    def _has_unread_files(self, arguments: Sequence[str]) -> bool:
+        """Return whether a server's arguments or settings name a file that may hold further settings."""
+        words = " ".join(arguments).replace("=", " ").split()
+        files = {word for word in words[:1] if not word.startswith("-")}
+        files |= {
+            word for word in words if word.endswith(CONFIG_SUFFIXES) or ("/" in word and "://" not in word)
+        }
+        files |= {value for name, value in self._settings if name in CONFIG_OPTIONS and "=" not in value}
+        places = (*self.kind.data_settings, *self.kind.further_settings)
+        folders = {value for name, value in self._settings if name in places and "$" not in value}
         includes = any(name.lstrip("!").startswith("include") for name, _ in self._settings)
-        return self.kind is not OTHER_KIND and is_direct and not unread and not includes
+        return includes or bool(files - folders - self._configs.keys())
 
     @cached_property
     def usual_folders(self) -> list[str]:
@@ -120,18 +133,14 @@ class ServiceFacts:
 
     @cached_property
     def data_folders(self) -> list[str]:
-        """The paths in the container where its server, if it runs one, keeps its data."""
+        """The paths in the container where its server, if it runs one, may keep its data."""
         if not (self.runs_server or self.is_server_image):
             return self.usual_folders
-        named = self._paths(self.kind.data_settings, [*self._options, *self._data_variables])
         further = self._paths(self.kind.further_settings, self._settings)
-        if named and self.has_known_settings:
-            around = [
-                top for top in self.usual_folders if any(is_path_in_folders(path, top) for path in named)
-            ]
-            return [*around, *named, *further]
-        working = [self._working_directory] if self.kind.uses_working_directory and self.runs_server else []
-        return [*self.usual_folders, *named, *further, *working]
+        if self.data_directory:
+            return [self.data_directory, *further]
+        default = self._default_directories if self.runs_server else []
+        return [*self.usual_folders, *self._named_directories, *further, *default]
 
     def is_certain(self, data_folder: str) -> bool:
         """Return False if the option that names a data folder may belong to another program."""
@@ -152,10 +161,14 @@ class ServiceFacts:
         folders = (*self.data_folders, *self.declared_folders)
         return any(is_path_in_folders(folder, *self.targets) for folder in folders)
 
-    def mentions(self, folder: str) -> bool:
-        """Return whether any option, variable or configuration file has a path in a folder."""
-        values = (*self._words, *(value for _, value in self._settings))
-        return any(is_path_in_folders(posixpath.normpath(value), folder) for value in values)
+    @property
+    def _named_directories(self) -> list[str]:
+        return self._paths(self.kind.data_settings, [*self._options, *self._data_variables])
+
+    @property
+    def _default_directories(self) -> list[str]:
+        default = self.kind.default_directory
+        return [posixpath.normpath(posixpath.join(self._working_directory, default))] if default else []
 
     def _paths(self, names: Collection[str], settings: Iterable[tuple[str, str]]) -> list[str]:
         values = [value for name, value in settings if name in names and "$" not in value]

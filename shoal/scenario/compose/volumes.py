@@ -34,6 +34,12 @@ def volume_with_prefixed_name(key: str, volume: Volume) -> Volume:
     return volume if volume.get("external") else {**volume, "name": run_name(key)}
 
 
+def options_of_folder_volume(folder: PurePath) -> dict[str, str]:
+    """Return the `driver_opts` of a volume whose files lie in a folder of the machine."""
+    # If `o` is exactly "bind", Compose 2.26 drops the `subpath` and `nocopy` of the volume's mounts.
+    return {"type": "none", "o": "bind,rw", "device": str(folder).replace("$", "$$")}
+
+
 def shared_volume_definitions(key: str, volume: Volume, folder: PurePath) -> tuple[Volume, Volume]:
     """Return two definitions of a shared volume: for the host that stores it, and for the other hosts.
 
@@ -42,6 +48,5 @@ def shared_volume_definitions(key: str, volume: Volume, folder: PurePath) -> tup
     if "bind" in volume.get("driver_opts", {}).get("o", "").split(","):
         return volume, volume  # a folder of the real machine, which all hosts see
     plain = {"name": run_name(key), "labels": {**volume.get("labels", {}), SHARED_LABEL: ""}}
-    device = str(folder / volume["name"] / "_data").replace("$", "$$")
-    link = {**plain, "driver_opts": {"type": "none", "o": "bind", "device": device}}
+    link = {**plain, "driver_opts": options_of_folder_volume(folder / volume["name"] / "_data")}
     return volume if volume.get("external") else plain, link

@@ -17,49 +17,45 @@ class WrittenFiles:
         """``mounts`` and ``binds`` are those of the whole project."""
         self.copy = copy
         within = [mount for mount in mounts if mount.copied.is_relative_to(copy.source)]
-        self._data = [(mount.data, mount.own_files) for mount in within if mount.data]
+        self._data = [(mount.data, mount) for mount in within if mount.data]
         self.unknown = [mount for mount in within if mount.data is None]
         """The mounts of which Shoal cannot tell whether they hold data."""
-        of_servers = [mount.bind for mount in within if mount.data]
-        self._others = [bind.source for bind in binds if bind.is_writable and bind not in of_servers]
-        self.is_only_data = any(data == copy.source and not self._is_shared(data) for data, _ in self._data)
-        """Whether only servers write to the copy, and only their data."""
-
-    def _is_shared(self, data: Path) -> bool:
-        """Return whether other containers can write into a data folder. They see a missing folder as real."""
-        return any(
-            other.is_relative_to(data)
-            or (
-                data.is_relative_to(other) and (other == self.copy.source or os.path.exists(self.copy.source))
-            )
-            for other in self._others
+        self.marks = [mark for mount in within for mark in mount.marks]
+        of_servers = [mount.bind for mount in within if mount.is_whole]
+        writable = [bind.source for bind in binds if bind.is_writable and bind not in of_servers]
+        # A mount around the copy shows the copy only if the original exists.
+        self._others = [
+            source
+            for source in writable
+            if source.is_relative_to(copy.source)
+            or (copy.source.is_relative_to(source) and os.path.exists(copy.source))
+        ]
+        """The paths through which more than data may be written to the copy."""
+        self.is_only_data = not self._others and any(
+            data == copy.source and mount.is_whole for data, mount in self._data
         )
-
-    def folders_told_by_owner(self) -> list[Path]:
-        """Return the shared data folders in which only their owner tells the server's files from others."""
-        return [data for data, own_files in self._data if not own_files and self._is_shared(data)]
+        """Whether only servers write to the copy, and only their data."""
 
     def is_data(self, path: Path) -> bool:
         """Return whether a file is known to be a server's data, which is deleted with the copy."""
+        is_shared = any(map(path.is_relative_to, self._others))
         return any(
-            not self._is_shared(data) or (path != data and matches_any(path.relative_to(data).parts[0], own))
-            for data, own in self._data
+            (mount.is_whole and not is_shared)
+            or (path != data and matches_any(path.relative_to(data).parts[0], mount.own_files))
+            for data, mount in self._data
             if path.is_relative_to(data)
         )
 
     def may_arrive(self, path: Path, has_server_files: bool) -> bool:
         """Return whether a file that is not known to be data can go to the user's folder without harm.
 
-        ``has_server_files`` says whether any written file has one of the marks of the unknown mounts.
+        ``has_server_files`` says whether any such file has one of the ``marks``.
         """
-        for mount in self.unknown:
-            if path.is_relative_to(mount.copied) and (has_server_files or not mount.marks):
-                return False
-        return all(
-            own_files and self._is_in_mounted_part(path, data)
-            for data, own_files in self._data
-            if path.is_relative_to(data)
-        )
+        in_doubt = [mount for mount in self.unknown if path.is_relative_to(mount.copied)]
+        for data, mount in self._data:
+            if path.is_relative_to(data) and not (mount.own_files and self._is_in_mounted_part(path, data)):
+                in_doubt.append(mount)
+        return all(mount.marks and not has_server_files for mount in in_doubt)
 
     def _is_in_mounted_part(self, path: Path, data: Path) -> bool:
         """Return whether a file lies in a part of a data folder that is mounted by itself, as for backups."""

@@ -37,10 +37,6 @@ The arguments are the parts that services mount. Like the source of a bind mount
 
 KEEP_WRITTEN = f"""
 set -e; cd /to
-for data; do
-    owner=$(stat -c %u "./$data") && [ "$owner" != 0 ] || continue
-    find "./$data" ! -type d -uid "$owner" -delete
-done
 {_LIST} | comm -z -12 - /listing | cut -z -d ' ' -f 2- | xargs -0 rm -f --
 find . ! -type d ! -type f ! -type l -delete
 find . -type f -exec sh -c 'for file; do
@@ -50,10 +46,7 @@ done' sh {{}} +
 chown -hR 0:0 .
 find . -type d -exec chmod u+rwx {{}} + -o -type f -exec chmod u+r {{}} +
 """
-"""Leaves in /to only the files that were written since FILL, and gives them to the user.
-
-The arguments are data folders. If a server with a user of its own has taken one over, its files go too.
-"""
+"""Leaves in /to only the files that were written since FILL, and gives them to the user."""
 
 EMPTY = "find /to -mindepth 1 -delete"
 

@@ -49,8 +49,7 @@ class KeptCopy:
             if rules.is_data(real):
                 file.unlink()
         self.remove_empty_folders()
-        marks = [mark for mount in rules.unknown for mark in mount.marks]
-        has_server_files, files = has_marked_files(self.folder, marks), self._files()
+        has_server_files, files = has_marked_files(self.folder, rules.marks), self._files()
         moved = 0
         for file, real in files.items():
             if rules.may_arrive(real, has_server_files) and self._move(file, real):

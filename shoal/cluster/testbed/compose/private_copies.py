@@ -38,7 +38,7 @@ from shoal.scenario.compose.binds import (
 from shoal.scenario.compose.data_mounts import DataMount
 from shoal.scenario.compose.names import NAME, PROJECT_LABEL, run_name
 from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.compose.volumes import Volume
+from shoal.scenario.compose.volumes import Volume, options_of_folder_volume
 from shoal.scenario.compose.written_files import WrittenFiles
 from shoal.scenario.worlds.testbed import Unsupported
 
@@ -82,7 +82,9 @@ class PrivateCopies:
     def binds_that_may_write_files(self) -> list[Bind]:
         """Return the real mounts, and those of copies whose written files outlast the run."""
         kept = [bind for copy in self._kept.values() for bind in _binds_within(self._binds, copy.rules.copy)]
-        of_servers = [mount.bind for mount in self._found if mount.data == mount.copied]
+        of_servers = [
+            mount.bind for mount in self._found if mount.is_whole and mount.data == mount.bind.source
+        ]
         return [*binds_of(self.project), *(bind for bind in kept if bind not in of_servers)]
 
     def describe_copies(self) -> Iterator[str]:
@@ -119,8 +121,7 @@ class PrivateCopies:
         volumes: dict[str, Volume] = {}
         for key, kept in self._kept.items():
             if self._is_mounted_on(node, key) and self._is_on_this_machine(node):
-                options = {"type": "none", "o": "bind", "device": str(kept.folder).replace("$", "$$")}
-                volumes[key] = {"name": run_name(key), "driver_opts": options}
+                volumes[key] = {"name": run_name(key), "driver_opts": options_of_folder_volume(kept.folder)}
             elif self._is_mounted_on(node, key):
                 volumes[key] = {"name": _lasting_volume(kept), "external": True}
         return volumes
@@ -199,8 +200,7 @@ class PrivateCopies:
     async def _hand_over(self, node: str, kept: KeptCopy) -> tuple[int, int]:
         copy = kept.rules.copy
         mounts = [*self._mount_of_original(node, copy), *_mounts_of_kept(kept)]
-        folders = [str(data.relative_to(copy.root)) for data in kept.rules.folders_told_by_owner()]
-        await run_script(self._testbed, node, KEEP_WRITTEN, folders, mounts)
+        await run_script(self._testbed, node, KEEP_WRITTEN, (), mounts)
         return await asyncio.to_thread(kept.hand_over)
 
     def _mount_of_original(self, node: str, copy: PrivateCopy) -> list[dict[str, Any]]:
