@@ -5,10 +5,12 @@ Many test runners empty their folder of results when they start, and the tests r
 
 from __future__ import annotations
 
+import itertools
 import os
 import re
 import stat
-from collections.abc import Iterator
+from collections import defaultdict, deque
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import TypeAlias
@@ -18,12 +20,63 @@ from shoal.node.text import without_terminal_codes
 RUN_BYTES_MAX, RECENT_BYTES_MAX, KEPT_BYTES_MAX = 32 << 20, 128 << 20, 256 << 20
 """The limits for one run, for the runs that may yet be quoted, and for those that are."""
 RECENT_RUNS_MAX = 200
+ENTRIES_MAX = 50_000
+"""How many entries of folders are listed after one run. Other copies wait meanwhile."""
+INSTALLED = (".git", "node_modules", "site-packages", "__pycache__")
+"""No tests run in these large folders, so only a path that leads into them is followed."""
+NOTES_MAX = 3
+"""More saved files of one run share a note."""
 CLOCK_STEP_S = 2.0
 """The coarsest file times, which are those of FAT."""
 _WORD = re.compile(r"""[^\s'"`()<>\[\],;:=]+""")
 _QUOTED = re.compile(r"""(['"`])(.+?)\1""")
 Contents: TypeAlias = dict[Path, bytes | None]
 """What files held after a run; None for a file beyond the limits."""
+
+
+class _Search:
+    """Finds what the names in one output can mean, for tests that have started in ``folder``."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder, self._entries_left = folder, ENTRIES_MAX
+        self.is_cut = False
+
+    def files_named(self, names: Collection[str]) -> Iterator[Path]:
+        """Yield the named files and the files in named folders, also for paths relative to a subfolder."""
+        paths = [Path(os.path.normpath(self._folder / name)) for name in names]
+        yield from filter(os.path.isfile, paths)
+        seen = set()
+        for path in itertools.chain(filter(os.path.isdir, paths), self._paths_from_subfolders(names)):
+            if path in seen:
+                continue
+            seen.add(path)
+            if os.path.isfile(path):
+                yield path
+            elif not self._folder.is_relative_to(path):  # runners print where they run
+                yield from (Path(entry) for entry in self._entries_below(path))
+
+    def _paths_from_subfolders(self, names: Collection[str]) -> Iterator[Path]:
+        rests_by_first_part: defaultdict[str, set[str]] = defaultdict(set)
+        for name in names:
+            first_part, _, rest = re.sub(r"^(\.\./)+", "", os.path.normpath(name)).partition("/")
+            rests_by_first_part[first_part].add(rest)
+        for entry in self._entries_below(self._folder):
+            for rest in sorted(rests_by_first_part.get(entry.name, ())):
+                yield Path(entry, rest)
+
+    def _entries_below(self, top: Path) -> Iterator[os.DirEntry[str]]:
+        """Yield the entries of a folder and of its subfolders, the nearest first. Links are not followed."""
+        folders = deque([str(top)])
+        while folders:
+            with suppress(OSError, ValueError), os.scandir(folders.popleft()) as entries:
+                for entry in entries:
+                    if not self._entries_left:
+                        self.is_cut = True
+                        return
+                    self._entries_left -= 1
+                    if entry.is_dir(follow_symlinks=False) and entry.name not in INSTALLED:
+                        folders.append(entry.path)
+                    yield entry
 
 
 class NamedFiles:
@@ -33,21 +86,23 @@ class NamedFiles:
         self._folder = Path(folder).absolute()
         self._recent: dict[str, Contents] = {}
         self._kept: dict[str, Contents] = {}
+        self._is_search_cut = False
 
     def read_after_failure(self, output: str, began: float) -> None:
         """Read the files that an output names, and that have changed since ``began`` (Unix seconds)."""
         contents: Contents = {}
-        for name in dict.fromkeys(_possible_paths(output)):
-            with suppress(OSError, ValueError):  # most words name no file
-                path = Path(os.path.normpath(self._folder / name))
+        search, size = _Search(self._folder), 0
+        for path in dict.fromkeys(search.files_named(dict.fromkeys(_possible_paths(output)))):
+            with suppress(OSError):
                 status = path.stat()
                 if (
                     stat.S_ISREG(status.st_mode)
                     and status.st_ctime >= began - CLOCK_STEP_S
                     and status.st_size
                 ):
-                    has_room = _size_of(contents) + status.st_size <= RUN_BYTES_MAX
-                    contents[path] = path.read_bytes() if has_room else contents.get(path)
+                    contents[path] = path.read_bytes() if size + status.st_size <= RUN_BYTES_MAX else None
+                    size += len(contents[path] or b"")
+        self._is_search_cut |= search.is_cut
         if contents:
             self._recent.pop(output, None)
             self._recent[output] = contents
@@ -61,7 +116,8 @@ class NamedFiles:
             self._kept.setdefault(output, contents if has_room else dict.fromkeys(contents))
 
     def save_lost(self, output: str, target: Path) -> Iterator[str]:
-        """Save in a folder those kept files of a run that have changed or gone, and yield a note on each."""
+        """Save in a folder those kept files of a run that have changed or gone, and yield notes on them."""
+        saved = []
         for path, content in self._kept.get(output, {}).items():
             shown = path.relative_to(self._folder) if path.is_relative_to(self._folder) else path
             if content is None:
@@ -75,7 +131,15 @@ class NamedFiles:
                 except OSError as error:
                     yield f"{shown} is lost, because {copy} cannot be written: {error.strerror}"
                 else:
-                    yield f"a later run of the tests has changed or deleted {shown}: see {copy}"
+                    saved.append(f"{shown}: see {copy}")
+        if len(saved) > NOTES_MAX:
+            saved = [f"{len(saved)} files: see {target}"]
+        yield from (f"a later run of the tests has changed or deleted {what}" for what in saved)
+        if output and self._is_search_cut:
+            yield (
+                f"files that the tests name may be lost, because Shoal has searched only {ENTRIES_MAX:,} "
+                "entries of your folders: let the tests print the absolute path of each file"
+            )
 
 
 def _possible_paths(output: str) -> Iterator[str]:

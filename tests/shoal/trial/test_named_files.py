@@ -71,3 +71,42 @@ def test_neither_a_large_file_nor_an_older_file_is_kept(tmp_path, monkeypatch, a
     (tmp_path / "video").unlink()
     assert "".join(files.save_lost("video", tmp_path)).rpartition(", ")[2] == note
     assert list(tmp_path.iterdir()) == []
+
+
+def notes_after_loss(folder, names, output):
+    for name in names:
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(name)
+    files = NamedFiles(str(folder))
+    files.read_after_failure(output, time.time())
+    files.keep(output)
+    for name in names:
+        (folder / name).unlink()
+    return list(files.save_lost(output, folder / "kept"))
+
+
+@pytest.mark.parametrize(
+    ("name", "output"),
+    [
+        ("res/t1/s.png", "artifacts in res/t1/"),
+        ("res/t1/deep/s.png", "rootdir: FOLDER, artifacts in FOLDER/res/t1."),
+        ("e2e/res/t.zip", "trace: res/t.zip"),
+        ("e2e/res/t.zip", "trace: ../res/t.zip in ./ or /"),
+        ("apps/e2e/my res/t1/s.png", "see './my res/t1'"),
+    ],
+)
+def test_a_named_folder_and_a_path_from_a_subfolder_are_saved(tmp_path, name, output):
+    output = output.replace("FOLDER", str(tmp_path))
+    (note,) = notes_after_loss(tmp_path, [name, "e2e/pres/t.zip", "res/t10/s.png"], output)
+    assert ((tmp_path / "kept" / name).read_text(), f"see {tmp_path}/kept/{name}" in note) == (name, True)
+
+
+def test_many_saved_files_share_one_note(tmp_path):
+    (note,) = notes_after_loss(tmp_path, [f"res/{number}" for number in range(9)], "see res")
+    assert (len(os.listdir(tmp_path / "kept/res")), "9 files" in note) == (9, True)
+
+
+def test_a_search_that_reaches_its_limit_says_so(tmp_path, monkeypatch):
+    monkeypatch.setattr(named_files, "ENTRIES_MAX", 2)
+    (note,) = notes_after_loss(tmp_path, ["a/b/c/res/t.zip"], "res/t.zip")
+    assert "may be lost" in note
