@@ -126,7 +126,7 @@ class CopyWorker:
             return False
         if trial.has_unexamined_harm or self._may_view_be_broken(trial):
             return True
-        return not counts_in_view(judgement, trial.case, trial.healed)
+        return not counts_in_view(judgement, trial.case, trial.listening)
 
     def _leave_to_first_copy(self, trial: Trial, judgement: Judgement) -> None:
         shared, experiment = self._shared, trial.experiment

@@ -36,7 +36,8 @@ class UsualCalls:
         last_first = self.sites[::-1]
         self._first_sites = {(site.link, site.kind): site for site in last_first}
         self._first_sites_by_parent = {(site.link, site.kind, site.parent): site for site in last_first}
-        self._background = {(site.link, site.kind) for site in self.sites if not site.is_awaited}
+        self.background = {(site.link, site.kind) for site in self.sites if not site.is_awaited}
+        """The links and kinds of the calls for which no request waits."""
 
     def kind_of(self, call: Call) -> str:
         """Return a call's kind, with `*` for each segment of its path that changes from run to run."""
@@ -64,7 +65,7 @@ class UsualCalls:
 
     def is_background_work(self, call: Call) -> bool:
         """Return whether each run has a call of this kind for which no request waits."""
-        return self.key_of(call) in self._background
+        return self.key_of(call) in self.background
 
     def skipped_tests(self, run: UserTestsResult) -> tuple[str, ...]:
         """Return the tests that pass without a fault, but that a run's JUnit file does not list as passed."""
@@ -84,7 +85,11 @@ class UsualCalls:
     def is_as_thorough(self, run: UserTestsResult) -> bool:
         """Return whether a passed run has got each answer that the tests always get, and has their report."""
         lacks_report = run.passed_tests is None and all(usual.passed_tests for usual in self.runs)
-        return not lacks_report and self._count_answers(run) >= self._least_answers
+        return not lacks_report and self.has_usual_answers(run)
+
+    def has_usual_answers(self, run: UserTestsResult) -> bool:
+        """Return whether a run has got each answer that the tests always get."""
+        return self._count_answers(run) >= self._least_answers
 
     def has_polled_as_usual(self, run: UserTestsResult) -> bool:
         """Return whether tests that poll for a job have got a result, and have not waited in vain."""

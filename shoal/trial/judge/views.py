@@ -18,6 +18,7 @@ from shoal.trial.judge.kinds import fails_run
 from shoal.trial.result import TESTS, ExperimentResultRow
 
 FAILED_IN_VIEW = "the tests failed on a further copy, whose files and output are not kept"
+WRONG_DATA_KINDS = ("unsafe-retry", "false-success", "repeated-job", "lost-job", "lasting-damage")
 _READ_FROM_CALLS = (records.KnownCause, records.Waited, records.ReplyLost, records.CallsFailed)
 """A failure of the tests hides no finding behind the gaps of these observations."""
 
@@ -27,8 +28,11 @@ def has_new_finding(judgement: Judgement, case: Case) -> bool:
     return any(confirmed.finding.id not in case.known for confirmed in judgement.confirmed)
 
 
-def counts_in_view(judgement: Judgement, case: Case, healed: float) -> bool:
-    """Return False if the first copy must repeat an experiment, whose last fault has ended at ``healed``."""
+def counts_in_view(judgement: Judgement, case: Case, listening: float) -> bool:
+    """Return False if the first copy must repeat an experiment.
+
+    ``listening`` is when its restarted targets accepted connections again.
+    """
     runs = case.record.runs
     if judgement.undecided or has_new_finding(judgement, case):
         return False
@@ -39,9 +43,10 @@ def counts_in_view(judgement: Judgement, case: Case, healed: float) -> bool:
         return True
     if case.options.fail_on == "fails" or _has_gap_from_failure(case):
         return False
-    if case.record.all_of(records.KnownCause):  # wrong data shows in no call
+    causes = (found for seen in case.record.all_of(records.KnownCause) for found in seen.findings)
+    if any(found.kind in WRONG_DATA_KINDS for found in causes):  # wrong data shows in no call
         return True
-    return all(run.began < healed or _shows_trouble(run, case.usual) for run in failed)
+    return all(_shows_trouble(run, case.usual) or _lacks_front(run, case, listening) for run in failed)
 
 
 def is_wait_measured(judgement: Judgement, case: Case) -> bool:
@@ -71,7 +76,27 @@ def _has_gap_from_failure(case: Case) -> bool:
 
 
 def _shows_trouble(run: UserTestsResult, usual: UsualCalls) -> bool:
-    """Return whether the calls show that the application, and not only its tests, has gone wrong."""
-    if any(call.fault or not usual.is_usual_answer(call) for call in run.calls):
+    """Return whether the calls show that the application has failed its tests.
+
+    Missing calls alone do not, because tests that end early for a reason of their view also leave calls out.
+    """
+    if not all(map(usual.is_usual_answer, run.requests)):
         return True
-    return bool(run.requests) and not usual.regular <= set(map(usual.key_of, run.calls))
+    in_background = [call for call in run.calls if usual.is_background_work(call)]
+    is_work_missing = not usual.background & usual.regular <= set(map(usual.key_of, in_background))
+    has_work_failed = any(call.fault or usual.is_in_trouble(call) for call in in_background)
+    return (is_work_missing or has_work_failed) and usual.has_usual_answers(run)
+
+
+def _lacks_front(run: UserTestsResult, case: Case, listening: float) -> bool:
+    """Return whether a service that the tests call was down. A refused connection leaves no call."""
+    fronts = {link.callee for link in case.baseline.links if link.caller == TESTS}
+    if run.began < listening and not fronts.isdisjoint(case.experiment.services):
+        return True
+    starts = (
+        check.program.running_since
+        for seen in case.record.all_of(records.ProgramsSeen)
+        for check in seen.checks
+        if seen.services[check.program.name] in fronts
+    )
+    return any(start is not None and run.began < start for start in starts)
