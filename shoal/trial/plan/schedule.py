@@ -17,13 +17,15 @@ OUTAGE_SHARES = {Method.LONG_OUTAGE: 1.0, Method.ABSENT_AT_START: 0.5}
 LONGEST_FIRST = (
     Method.LONG_OUTAGE,
     Method.DROP_IDLE,
-    Method.NEW_ADDRESS,
     Method.KILL,
+    Method.NEW_ADDRESS,
     Method.KILL_DURING_JOB,
     Method.ABSENT_AT_START,
     Method.REPEATED_RESTART,
 )
 """The experiments that can wait for long, or for which others wait, besides those that hold a reply."""
+LIKELY_FINDINGS = (Method.NEW_ADDRESS, Method.SHUTDOWN, Method.KILL, Method.LOSE_REPLY)
+"""The first copy prefers these after the kills of servers with open connections, to save their repeats."""
 HOLDERS_MAX = 2
 
 
@@ -42,6 +44,8 @@ class Schedule:
         """The copies that hold replies. The waits of a copy overlap, so the others do something else."""
         self._repeated: set[Experiment] = set()
         """The experiments that further copies have left to the first copy."""
+        self._pooled = {other.service for other in experiments if other.method is Method.QUIET_RESTART}
+        """The servers to which callers keep connections open."""
         self.copies = {FIRST_COPY}
 
     def next_for(self, copy: int, *, has_waits: bool) -> Experiment | None:
@@ -109,6 +113,15 @@ class Schedule:
             for other in (elsewhere if copy == FIRST_COPY else [*elsewhere, *self.pending])
         )
 
+    def is_first_copy_losing_reply(self, experiment: Experiment) -> bool:
+        """Return whether the first copy is examining the retries on an experiment's link."""
+        return any(
+            other.method is Method.LOSE_REPLY
+            and (other.caller, other.service) == (experiment.caller, experiment.service)
+            for other, owner in self._under_way.items()
+            if owner == FIRST_COPY
+        )
+
     def estimate_s(self, experiment: Experiment) -> float:
         """Return how long an experiment takes if it finds nothing."""
         return OWN_S + 2 * self._test_s + self._outage_s * OUTAGE_SHARES.get(experiment.method, 0.0)
@@ -135,8 +148,9 @@ class Schedule:
             return copy == FIRST_COPY
         return self._owners.get(_series_of(experiment), copy) == copy
 
-    def _is_being_killed(self, services: Collection[str]) -> bool:
-        return any(other.method is Method.KILL and other.service in services for other in self._under_way)
+    def _awaits_kill(self, services: Collection[str]) -> bool:
+        unfinished = (*self.pending, *self._under_way)
+        return any(other.method is Method.KILL and other.service in services for other in unfinished)
 
     def _rank(self, experiment: Experiment, copy: int, *, has_waits: bool) -> tuple[int, int]:
         """Return a key by which a copy's best choice sorts first. Equal keys keep the order of the plan."""
@@ -145,16 +159,19 @@ class Schedule:
             return 5, 0
         if experiment in self._repeated or _series_of(experiment) in self._owners:
             return 0, 0
+        if method is Method.NEW_ADDRESS and self._awaits_kill(experiment.services):
+            return 4, 0  # after a breakage, it would only wait for the result of that kill
         # These often find errors, whose confirmation takes long, and only the first copy can do that.
-        if copy == FIRST_COPY and method in (*SIMPLE_CAUSES, Method.LOSE_REPLY):
-            return 1, method is Method.LOSE_REPLY
+        is_kill_of_pooled = method is Method.KILL and experiment.service in self._pooled
+        if copy == FIRST_COPY and (is_kill_of_pooled or method in LIKELY_FINDINGS):
+            return 1, 0 if is_kill_of_pooled else 1 + LIKELY_FINDINGS.index(method)
         if copy == FIRST_COPY and (method in HOLDS or method in LONGEST_FIRST):  # repeats would wait for it
             return 4, 1
         if method in HOLDS:
             is_holder = copy in self._holders or len(self._holders) < HOLDERS_MAX
             return (1, 1) if is_holder else (4, 0)
-        if method is Method.NEW_ADDRESS and self._is_being_killed(experiment.services):
-            return 2, len(LONGEST_FIRST)  # after a breakage, it would only wait for the result of that kill
+        if is_kill_of_pooled:  # the first copy would have to repeat its whole wait
+            return 2, len(LONGEST_FIRST)
         if method in LONGEST_FIRST:
             return 2, LONGEST_FIRST.index(method)
         return 3, method is not Method.LOSE_HOST

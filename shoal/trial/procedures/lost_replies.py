@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
+from functools import partial
 
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep, LoseRequestStep
@@ -13,7 +14,7 @@ from shoal.trial.evidence.runs import FaultedRun
 from shoal.trial.judge.repetitions import kind_of_repetition
 from shoal.trial.procedures.exits import services_that_exited
 from shoal.trial.procedures.leftovers import interrupt_tests_harmlessly, is_known_leftover
-from shoal.trial.procedures.recovery import leave_wrong_data, recover, recover_from_call_fault
+from shoal.trial.procedures.recovery import SIMPLER_FACTOR, leave_wrong_data, recover, recover_from_call_fault
 from shoal.trial.procedures.trial import HANG_S, Trial, confirming
 from shoal.trial.records import KnownCause, Leftovers, RepeatedWrite, Repetition, ReplyLost
 
@@ -57,6 +58,9 @@ async def confirm_repetition(
     """Record a harmful repetition with its control and a second try, unless its cause is known."""
     await trial.copy.finish_waits()
     await _leave_harm(trial, first)
+    if trial.stage.has_view:  # the first copy may be about to confirm the same finding
+        is_examined = partial(trial.shared.schedule.is_first_copy_losing_reply, trial.experiment)
+        await trial.stage.wait_until(lambda: not is_examined(), SIMPLER_FACTOR * trial.options.settle_s)
     link, kind = trial.usual.key_of(first.write)
     if known := trial.known(kind_of_repetition(first, trial.experiment.method), *link, kind):
         trial.note(KnownCause([known]))

@@ -24,11 +24,17 @@ async def stop_during_request(trial: Trial) -> None:
     await recover(trial)
     if stopped.request.outcome != "broken":
         return
+    if earlier := trial.shared.passed_stop_controls.pop(trial.experiment, None):
+        trial.record.fault_names |= earlier.fault_names
+        trial.note(StoppedDuringRequest(stopped, earlier.all_of(StoppedDuringRequest)[-1].control))
+        return
     await trial.begin()
     control = await _keep_request_open(trial, stops=False)
     trial.note(StoppedDuringRequest(stopped, control))
     if control.run.problem:
         await recover(trial)
+    elif trial.stage.has_view and control.request.answered and trial.options.fail_on != "warnings":
+        trial.shared.passed_stop_controls[trial.experiment] = trial.record
 
 
 async def _keep_request_open(trial: Trial, *, stops: bool) -> OpenRequest:

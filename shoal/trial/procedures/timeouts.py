@@ -122,14 +122,14 @@ class _Wait(ABC):
         """Wait until the caller gives up or `--outage` is over, record which, and end the faults."""
         trial, (caller, callee) = self.trial, self.trial.site.link
         start = await self.find_start() or self.began
-        left_s = start + self.limit_s + MARGIN_S - trial.stage.now()
+        shortened_to_s = self.limit_s if self.limit_s < trial.options.outage_s else 0.0
+        left_s = start + (shortened_to_s or self.limit_s + MARGIN_S) - trial.stage.now()
         if self.end() is None and trial.known("no-timeout", caller, callee):
             trial.note(NotMet(""))
         else:
             if left_s > NOTICE_S and self.end() is None:
                 trial.shared.say(f"Waiting up to {left_s:.0f} s for {caller} to give up on {callee}")
             await trial.stage.wait_until(self.end, left_s, RESUME_S / 2)
-            shortened_to_s = self.limit_s if self.limit_s < trial.options.outage_s else 0.0
             trial.note(dataclasses.replace(await self.observe(run), shortened_to_s=shortened_to_s))
         await self.release()
         trial.is_waiting = False

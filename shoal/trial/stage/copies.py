@@ -19,6 +19,7 @@ from shoal.trial.judge.recorder import ResultRecorder
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment
 from shoal.trial.plan.schedule import Schedule
+from shoal.trial.records import ExperimentRecord
 from shoal.trial.stage.fault_free import pause_after, wait_until_tests_pass
 from shoal.trial.stage.repeats import Repeats
 from shoal.trial.stage.stage import POLL_S, ExperimentsStopped, Stage
@@ -72,6 +73,8 @@ class Shared:
     """The links on which nothing shows when the caller gives up."""
     waited_out: set[Experiment] = field(default_factory=set)
     """The experiments in which a service of a further copy was still waiting after `--outage`."""
+    passed_stop_controls: dict[Experiment, ExperimentRecord] = field(default_factory=dict)
+    """The records of stops whose control has passed in a view. For a mere warning, the repeat omits it."""
     redelivery_s: dict[str, float] = field(default_factory=dict)
     """How long after its kill each worker has got its job again."""
     without_redelivery: set[str] = field(default_factory=set)

@@ -96,6 +96,14 @@ class Commands:
         self.data[key] = [other for other in self.values(key) if other != value]
         return 1
 
+    def eval(self, order):
+        return self.rpush("charges", order) and self.rpush("jobs", order)
+
+    def lrange(self, key):
+        """Return the largest value, which is negated if the list holds a value twice."""
+        values = self.values(key)
+        return max(map(int, values), default=0) * (1 if len(set(values)) == len(values) else -1)
+
     def blmove(self, source, target):
         if value := self.lpop(source):
             self.rpush(target, value)

@@ -14,6 +14,7 @@ from shoal.scenario.play.run import Run
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.judge.views import FAILED_IN_VIEW
 from shoal.trial.plan.schedule import FIRST_COPY, Schedule
+from shoal.trial.procedures import shutdown
 from tests.shoal.trial.applications import Web, add_and_count, jobs, new_name, notes, request, worker
 from tests.shoal.trial.logs import call, listing, run_of
 from tests.shoal.trial.simulated import ids_of, in_view, now
@@ -209,3 +210,68 @@ def test_a_control_that_fails_only_in_a_view_hides_no_finding():
 
     project.tests = tests
     assert ids_of(tried(project, "*kill during a job", outage_s=4)) == ["lost-job:worker:db"]
+
+
+@pytest.mark.parametrize("has_begun", [False, True])
+def test_tests_that_end_in_a_view_before_they_meet_the_fault_hide_no_finding(has_begun):
+    class Greeting(Web):
+        is_wedged = False
+
+        def on_error(self):
+            self.is_wedged = True
+
+        async def delete(self, name):
+            pass
+
+        async def post(self, name):
+            if self.is_wedged:
+                raise ConnectionError
+            await super().post(name)
+
+    async def tests(connect):
+        ends_early = in_view.get() and bool(started(project)) and not ends
+        if has_begun or not ends_early:
+            await request(connect, "DELETE", new_name())
+        if ends_early:
+            ends.append(await asyncio.sleep(2))
+            raise AssertionError
+        await add_and_count(connect)
+
+    project, ends = notes(Greeting.service(), tests), []
+    assert ids_of(tried(project, "db: kill")) == ["stays-broken:web:db"]
+
+
+def test_a_failure_in_a_view_does_not_make_an_optional_call_look_needed():
+    class Counting(Web):
+        async def post(self, name):
+            with suppress(OSError):
+                await self.db("LINDEX", "visits")
+            await super().post(name)
+
+    async def tests(connect):
+        await add_and_count(connect)
+        assert not (in_view.get() and started(project) and next(numbers) == 0)
+
+    project, numbers = notes(Counting.service(), tests), itertools.count()
+    result = tried(project, "*lose each LINDEX")
+    optional = [profile.is_optional for profile in result.calls if profile.kind == "LINDEX"]
+    assert (result.rows[0].effect, optional) == ("unaffected", [True])
+
+
+@pytest.mark.parametrize("experiment", ["web: kill", "worker: kill"])
+def test_a_failure_without_a_front_service_or_a_worker_is_not_repeated(experiment):
+    project = jobs(worker())
+    (row,) = tried(project, experiment).rows
+    assert (row.effect, started(project)) == ("fails meanwhile", [experiment])
+
+
+@pytest.mark.parametrize(("fail_on", "controls"), [("broken", 1), ("warnings", 2)])
+def test_only_a_stop_that_fails_the_run_gets_its_control_in_her_folders_too(fail_on, controls):
+    class Abrupt(Web):
+        drain_s = 0.0
+
+    with mock.patch.object(shutdown, "_keep_request_open", wraps=shutdown._keep_request_open) as keep_open:
+        (finding,) = tried(notes(Abrupt.service()), "web: stop during*", fail_on=fail_on).findings
+    stops = [made.kwargs["stops"] for made in keep_open.call_args_list]
+    assert (finding.id, stops.count(True), stops.count(False)) == ("dropped-at-shutdown:web", 2, controls)
+    assert "hold-reply" in [shown.fault for shown in finding.control_calls]

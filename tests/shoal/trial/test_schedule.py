@@ -9,7 +9,8 @@ from shoal.simulator import loop
 from shoal.trial.plan.experiment import Experiment, Method
 from shoal.trial.plan.schedule import FIRST_COPY, HOLDS, Schedule
 from shoal.trial.stage.turns import Turns
-from tests.shoal.trial.simulated import now
+from tests.shoal.trial.shop import Shop
+from tests.shoal.trial.simulated import ids_of, now
 from tests.shoal.trial.test_plan import plan
 
 
@@ -95,3 +96,34 @@ def test_paused_tests_give_their_turn_away_and_get_it_back_alone():
         return round(waited_s)
 
     assert loop.run(take_turns()) == 10
+
+
+def test_the_first_copy_gets_the_kill_of_a_pooled_server_and_no_copy_waits_for_it():
+    kill_db, move_db, kill_web, move_web = (
+        Experiment(method, (name,)) for name in ("db", "web") for method in (Method.KILL, Method.NEW_ADDRESS)
+    )
+    schedule = Schedule(
+        [kill_db, kill_web, move_db, move_web, Experiment(Method.QUIET_RESTART, ("db",))], 1, 60
+    )
+    schedule.copies.add(2)
+    for expected in (kill_web, move_web):
+        assert (schedule.next_for(1, has_waits=False), schedule.next_for(2, has_waits=False)) == (
+            kill_db,
+            expected,
+        )
+        schedule.begin(expected, 2, 0.0)
+        schedule.finish(expected)
+
+
+@pytest.mark.long
+def test_confirmations_on_the_first_copy_cost_the_buggy_shop_at_most_a_tenth_more_virtual_time():
+    without_repeats_s = 146.7  # as in 0.7.0, where each copy confirmed its own findings
+    result = Shop().tried()
+    assert sorted(ids_of(result)) == [
+        "dropped-at-shutdown:api",
+        "no-timeout:api:db",
+        "stale-address:web:api",
+        "stays-broken:worker:db",
+        "unsafe-retry:api:db:EVAL",
+    ]
+    assert result.lasted_s <= 1.1 * without_repeats_s
