@@ -10,7 +10,7 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 
 from tests.tools.bench import cpu
-from tests.tools.bench.figures import Benchmark, Row, Section, Ways
+from tests.tools.bench.figures import COST_MAX, RATE_MIN, Benchmark, Row, Section, Ways
 from tests.tools.bench.networks import require
 from tests.tools.bench.versions import CHECKOUT, RELEASE
 from tests.tools.compose.engine import compose_cluster
@@ -111,8 +111,10 @@ that were sent together. The CPU time of a request includes Redis and its client
             "machines",
             machines,
             (
-                Row("two machines: bulk TCP", "Mbit/s", "checkout-tcp", "release-tcp", least=5),
-                Row("two machines: CPU time of a request", "us", "checkout-cpu", "release-cpu", most=1),
+                Row("two machines: bulk TCP", "Mbit/s", "checkout-tcp", "release-tcp", least=RATE_MIN),
+                Row(
+                    "two machines: CPU time of a request", "us", "checkout-cpu", "release-cpu", most=COST_MAX
+                ),
             ),
         ),
     ),

@@ -16,7 +16,7 @@ from functools import partial
 from pathlib import Path
 
 from tests.tools.bench import cpu
-from tests.tools.bench.figures import Benchmark, Row, Section, Ways
+from tests.tools.bench.figures import COST_MAX, Benchmark, Row, Section, Ways
 from tests.tools.bench.versions import CHECKOUT, HERE, RELEASE, Version, both
 from tests.tools.real_bugs.builds import Build
 
@@ -74,11 +74,11 @@ def search(version: Version, file: Path, seeds: int, limit_s: float = math.inf) 
 
 @contextmanager
 def known_bug(name: str, symptom: str) -> Iterator[Ways]:
-    """A search that must report the regular expression ``symptom``. The checkout must also name a cause."""
+    """A search that must report the regular expression ``symptom``, and name a cause."""
 
     def measure(version: Version) -> float:
         took_s, said = search(version, file, SEARCH_SEEDS)
-        for wanted in (symptom, "The cause: ") if version == CHECKOUT else (symptom,):
+        for wanted in (symptom, "The cause: "):
             assert re.search(wanted, said), f'the report lacks "{wanted}"\n{said[-4000:]}'
         return took_s
 
@@ -106,8 +106,8 @@ def store_seed() -> Iterator[Ways]:
         yield both(measure)
 
 
-def _bug_benchmark(name: str, what: str, symptom: str, most: float) -> Benchmark:
-    row = Row(what, "s", most=most)
+def _bug_benchmark(name: str, what: str, symptom: str) -> Benchmark:
+    row = Row(what, "s", most=COST_MAX)
     return Benchmark(f"search-{name}", partial(known_bug, name, symptom), (row,), timeout_s=3600)
 
 
@@ -118,19 +118,18 @@ Each row compares the CPU time of `shoal sim --seeds` on one core with the relea
 scenario, with the common recipe, but a seed may play other faults and rates in each version.
 
 The first row is the mean of {STORE_SEEDS} seeds in the simulator. A search is interrupted after
-{STORE_LIMIT_S} CPU seconds, and its last seed counts as finished, so the release's value is a lower bound.
-The other rows last until a known bug is found in the guest kernel, replayed, and its cause is named. The
-release's time also counts if it gives up on the cause. These rows
+{STORE_LIMIT_S} CPU seconds, and its last seed then counts as finished.
+The other rows last until a known bug is found in the guest kernel, replayed, and its cause is named. They
 depend on which seed fails first, which is the same in every round.
 """,
     (
         Benchmark(
             "search-store",
             store_seed,
-            (Row("a seed of a Python store of four programs, with all defaults", "s", most=0.03),),
+            (Row("a seed of a Python store of four programs, with all defaults", "s", most=COST_MAX),),
         ),
-        _bug_benchmark("consul", "Consul 1.7.3 cannot start with an empty `node-id`", "node ID", 1 / 4),
-        _bug_benchmark("nats", "a stale read of NATS 2.10.25", r"read \d+ for key \d+ at", 1 / 2),
-        _bug_benchmark("redis", "Redis refuses its append-only file", "Bad file format", 1 / 3),
+        _bug_benchmark("consul", "Consul 1.7.3 cannot start with an empty `node-id`", "node ID"),
+        _bug_benchmark("nats", "a stale read of NATS 2.10.25", r"read \d+ for key \d+ at"),
+        _bug_benchmark("redis", "Redis refuses its append-only file", "Bad file format"),
     ),
 )

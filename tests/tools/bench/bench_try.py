@@ -17,7 +17,7 @@ from pathlib import Path
 
 from tests.support.addresses import free_port
 from tests.tools.bench import memory
-from tests.tools.bench.figures import Benchmark, Row, Section, Ways
+from tests.tools.bench.figures import COST_MAX, Benchmark, Row, Section, Ways
 from tests.tools.bench.networks import require
 from tests.tools.bench.versions import CHECKOUT, HERE, Version, both
 from tests.tools.yardstick.runs import folders
@@ -112,8 +112,8 @@ def with_postgres() -> Iterator[Ways]:
     yield both(partial(measure, project))
 
 
-def _whole(name: str, most: float) -> Row:
-    return Row(f"{name}: the whole command", "s", "checkout.whole", "release.whole", most=most)
+def _whole(name: str) -> Row:
+    return Row(f"{name}: the whole command", "s", "checkout.whole", "release.whole", most=COST_MAX)
 
 
 def _memory(name: str) -> Row:
@@ -137,17 +137,17 @@ containers and the tests. It is sampled every 3 s.
         _benchmark(
             "try-buggy",
             partial(with_redis, BUGGY),
-            Row("buggy shop: the first error", "s", "checkout.first", "release.first", most=1),
-            _whole("buggy shop", 0.45),
+            Row("buggy shop: the first error", "s", "checkout.first", "release.first", most=COST_MAX),
+            _whole("buggy shop"),
             _memory("buggy shop"),
         ),
         _benchmark(
             "try-repaired",
             partial(with_redis, REPAIRED),
-            _whole("repaired shop", 0.45),
+            _whole("repaired shop"),
             _memory("repaired shop"),
         ),
-        _benchmark("try-postgres", with_postgres, _whole("a web service with PostgreSQL", 0.5)),
-        _benchmark("try-ten", partial(with_redis, TEN), _whole("ten services", 0.6)),
+        _benchmark("try-postgres", with_postgres, _whole("a web service with PostgreSQL")),
+        _benchmark("try-ten", partial(with_redis, TEN), _whole("ten services")),
     ),
 )

@@ -16,7 +16,7 @@ from pathlib import Path
 from tests.tools.bench import cpu
 from tests.tools.bench.figures import Figures, Ways
 
-RELEASE_VERSION, RELEASE_COMMIT = "0.6.0", "1f18af39"
+RELEASE_VERSION, RELEASE_COMMIT = "0.7.0", "aa1a7e42"
 PACKAGES = "shoal", "node", "kvstore"
 HERE = Path(__file__).resolve().parent
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "shoal-bench"

@@ -5,7 +5,7 @@
     local      the common story on `shoal up`
     machines   the common story on two machines
     readme     the README's examples in the console
-    upgrade    the volumes of the releases 0.5.0 and 0.6.0
+    upgrade    the volumes of the releases since 0.5.0
     compose, stack, whole    the variants in deploy/
 
 Only on request:

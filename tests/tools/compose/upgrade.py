@@ -5,10 +5,13 @@ Each scene says what it has shown, or raises Failed.
 
 from __future__ import annotations
 
+import re
+
 from tests.tools.compose.images import BASE, ROOT
 from tests.tools.compose.terminal import Console, block_of
 
-RELEASE, RELEASE_OF_THE_CLUSTER = "b9ef8d5d", "1f18af39"
+RELEASE = "b9ef8d5d"
+RELEASES_OF_THE_CLUSTER = {"0.6.0": "1f18af39", "0.7.0": "aa1a7e42"}
 UP = "docker compose up --wait --build"
 ON = 'on() { docker -H "tcp://$(docker compose port --index "$1" node 2375)" "${@:2}"; }'
 STATE = """
@@ -63,11 +66,18 @@ def opens_the_volume_of_the_whole(console: Console) -> str:
 
 
 def opens_the_volumes_of_the_cluster(console: Console) -> str:
+    for version, commit in RELEASES_OF_THE_CLUSTER.items():
+        _upgrade_cluster(console, version, commit)
+    versions = " and ".join(RELEASES_OF_THE_CLUSTER)
+    return f"compose.yaml: the swarm, image, container, volume and owners of {versions} are back"
+
+
+def _upgrade_cluster(console: Console, version: str, commit: str) -> None:
     """Both versions name the same project, so the console's commands reach whichever runs."""
-    outside, old = console.outside, "cd ../cluster-release"
-    outside.run(f"mkdir ../cluster-release; {old}; git -C {ROOT} archive {RELEASE_OF_THE_CLUSTER} | tar -x")
-    outside.run(f"chown -R 1000 . ../cluster-release; {old}; {UP}")
-    console.shows("shoal --version", r"0\.6\.0")
+    outside, old = console.outside, f"../cluster-{version}"
+    outside.run(f"mkdir {old}; git -C {ROOT} archive {commit} | tar -xC {old}")
+    outside.run(f"chown -R 1000 . {old}; cd {old}; {UP}")
+    console.shows("shoal --version", re.escape(version))
     console.run(
         "on 2 network create -d overlay --attachable app; on 1 network create near; echo mine >~/note\n"
         "printf 'FROM nginx\\nRUN echo built >/mark\\n' | on 2 build -t mine -\n"
@@ -79,15 +89,12 @@ def opens_the_volumes_of_the_cluster(console: Console) -> str:
     state = STATE + "cat ~/note; on 2 exec web sh -c 'cat /mark /own /data/file; stat -c %u:%g /data/file'"
     before = console.soon(state, "web running", "3/3", "mine\nbuilt\nown\nkept\n999:998")
     outside.run(UP)  # as after `git pull`, while the old containers run
-    console.shows("shoal --version", r"\A(?!.*0\.6\.0)")
+    console.shows("shoal --version", rf"\A(?!.*{re.escape(version)})")
     console.until(f"all is as before:\n{before}", lambda: console.soon(state) == before)
     for name in ("web", "many"):
         console.soon(f"on 3 run --rm --network app alpine wget -qO- {name}", "Server address")
     console.shows("shoal status --json", '(?s)("state": "on".*){3}')
     outside.run("docker compose down --volumes --timeout 0")
-    return (
-        "compose.yaml: the swarm, image, container, volume and owners of 0.6.0 are back, with the fast path"
-    )
 
 
 SCENES = (opens_the_volumes_of_the_cluster, opens_the_volumes_of_the_stubs, opens_the_volume_of_the_whole)
