@@ -93,9 +93,9 @@ class ChaosService:
         needs_kernel = {Plane.DATA, Plane.CONTAINERS} & {
             *fault.scope.planes
         } or fault.kind.needs_connection_tracking
-        return not needs_kernel or await self._wait_for_fast_path()
+        return not needs_kernel or await self._wait_for_fast_path(IN_FORCE_S)
 
-    async def _wait_for_fast_path(self, seconds: float = IN_FORCE_S) -> bool:
+    async def _wait_for_fast_path(self, seconds: float) -> bool:
         """Wait until the fast path has applied the latest fault changes; return False on timeout."""
         deadline = timeouts.Deadline(seconds)
         while self._table.is_bypassed:
@@ -124,7 +124,8 @@ class ChaosService:
                 self._ends.pop(fault_id).cancel()
             self._telemetry.emit("fault.healed", fault=fault_id)
         # Also if nothing was healed: the kernel may still apply a loss that has expired or was healed before.
-        return chaos_pb2.HealResponse(fault_ids=healed, is_pending=not await self._wait_for_fast_path())
+        is_applied = await self._wait_for_fast_path(IN_FORCE_S)
+        return chaos_pb2.HealResponse(fault_ids=healed, is_pending=not is_applied)
 
     async def FollowCalls(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         async with convert_errors_to_grpc_status(context):
