@@ -56,5 +56,4 @@ def _start_gateway(command_socket: Path) -> None:
                 (os.POSIX_SPAWN_OPEN, 1, directory / LOG, os.O_WRONLY | os.O_APPEND, 0),
                 (os.POSIX_SPAWN_DUP2, 1, 2),
             ],
-            setsid=True,
         )

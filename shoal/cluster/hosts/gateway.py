@@ -125,6 +125,7 @@ async def _main() -> None:
 
 
 if __name__ == "__main__":
+    os.setsid()  # posix_spawn cannot do this in a Python built for an old C library, such as conda's
     os.umask(0o077)
     descriptor_limit.raise_open_file_limit()
     asyncio.run(_main())
