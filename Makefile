@@ -126,7 +126,7 @@ lock: ## write requirements/*.lock from pyproject.toml; newer versions: make loc
 	@sh requirements/compile.sh $(ARGS)
 
 clean: ## delete .venv and all generated files
-	@rm -rf .venv build dist bench-results *.egg-info .*_cache .hypothesis
+	@rm -rf .venv build dist shoal.libs bench-results *.egg-info .*_cache .hypothesis
 	@find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 runtime: ## install or update only what the shoal command needs

@@ -85,6 +85,8 @@ def _follow_readme(system: Installation, variables: Sequence[str], *, no_skips: 
         "make dev": "online",
         shlex.join(["make", "test", *variables]): "offline",
     }
+    if variables:  # they choose some tests
+        del commands["make demo"]
     return _run_commands(system, commands, environment)
 
 
