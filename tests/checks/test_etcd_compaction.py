@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 import yaml
 
 from shoal.cluster.live.etcd import EtcdMember, etcd_command_line
+from tests.support.warm_command import warm_shoal
 
 ROOT = Path(__file__).parents[2]
 COMMAND = re.compile(r"(?:^|[\s`/])etcd +(--(?:.*\\\n)*.*)", re.MULTILINE)
@@ -68,7 +68,7 @@ def merged(value):
 @pytest.mark.slow
 def test_the_command_that_shoal_certs_prints_compacts(tmp_path: Path) -> None:
     for words in (["authority"], ["etcd", "etcd-1", "--address", "127.0.0.1"]):
-        command = [sys.executable, "-m", "shoal", "certs", *words]
+        command = [warm_shoal(), "certs", *words]
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
     (flags,) = COMMAND.findall(done.stdout + done.stderr)
     assert compacts(flags)

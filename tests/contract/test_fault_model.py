@@ -57,6 +57,7 @@ def test_on_a_live_cluster(namespaces, tmp_path_factory, monkeypatch: pytest.Mon
     assert not disagreements(path, [*range(1, 5), *FOUND, ESTABLISHED, ONE_WAY_NEW, RESTART, UNPLUGGED])
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_it_finds_replies_that_count_as_new_connections(jails, monkeypatch: pytest.MonkeyPatch) -> None:
     def without_replies(*arguments, of_frame=ConnectionTracker.tracking_state_of_frame):

@@ -21,6 +21,7 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.step import FaultStep
 from tests.contract import bulk_tcp, call_contracts
 from tests.contract.fault_bench import COUNT, SIZE, Arrival, Bench
+from tests.support.choice import sampled
 from tests.support.session import need_command
 
 RATE = 0.3
@@ -351,7 +352,17 @@ def test_on_real_programs(live: Bench, case: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("case", bulk_tcp.CASES)
+@pytest.mark.parametrize(
+    "case",
+    sampled(
+        bulk_tcp.CASES,
+        "partition-hosts",
+        "loss-hosts",
+        "corrupt-containers",
+        "answer-containers",
+        "lose-request-containers",
+    ),
+)
 def test_bulk_tcp_of_simulated_programs(jails, simulated: Bench, case: str) -> None:
     bulk_tcp.upload_through(simulated, *bulk_tcp.CASES[case])
 

@@ -120,6 +120,7 @@ async def test_whatever_is_told_is_no_error(bench: Bench) -> None:
     assert (await bench.hear(len(strange) + 1))[-1] == ("after.all", {"value": "heard"})
 
 
+@pytest.mark.long
 async def test_telling_takes_no_time_however_much_it_is(bench: Bench) -> None:
     began = time.process_time()
     for number in range(5_000):

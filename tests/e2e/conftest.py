@@ -44,7 +44,7 @@ def lab_home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
         os.environ["SHOAL_HOME"] = before
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def cluster(lab_home: Path) -> Iterator[Cluster]:
     """Three nodes, shared by the tests of the run: each test uses names of its own."""
     started = start(ClusterOptions(name="e2e", plugin_timeout_s=2.0), lambda _: None)
@@ -75,7 +75,7 @@ def docker_at(docker_cli: Path, tmp_path_factory: pytest.TempPathFactory) -> Doc
     return run
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def docker_on(cluster: Cluster, docker_at: Docker) -> Docker:
     """The real docker CLI against one of the nodes."""
 

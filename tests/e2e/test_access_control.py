@@ -5,7 +5,6 @@ from __future__ import annotations
 import http.client
 import stat
 import subprocess
-import sys
 from pathlib import Path
 
 import grpc
@@ -21,6 +20,7 @@ from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.interfaces import NodeUnreachable
 from tests.support.session import need_command
 from tests.support.waiting import TIMEOUT_S
+from tests.support.warm_command import warm_shoal
 
 KNOWN_PORTS = {ETCD_CLIENT_PORT, ETCD_PEER_PORT, CONTROL_PORT, JOIN_PORT, METRICS_PORT, OPERATOR_PORT}
 """Each is knocked at below; another one has to come with a test of what strangers get there."""
@@ -102,7 +102,7 @@ def test_no_secret_stands_in_a_command_line(cluster: Cluster) -> None:
 @pytest.mark.long
 def test_the_owner_needs_no_more_than_a_name(cluster: Cluster) -> None:
     def shoal(*words: str) -> subprocess.CompletedProcess[str]:
-        command = [sys.executable, "-m", "shoal", *words, "--name", cluster.name]
+        command = [warm_shoal(), *words, "--name", cluster.name]
         return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
 
     assert "/shoal/v1/nodes/" in shoal("etcdctl", "get", "--prefix", "--keys-only", "/shoal/v1/").stdout

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import os
 import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+
+from tests.support.choice import one_in
+from tests.support.warm_command import with_warm_shoal
 
 pytestmark = pytest.mark.slow
 
@@ -27,10 +29,10 @@ timeline:
 def sh(tmp_path: Path) -> Shell:
     """Run commands beside one.yaml, and return their exit code and their output in one line."""
     (tmp_path / "one.yaml").write_text(SCENARIO)
-    path = f"{tmp_path}:{Path(sys.executable).parent}:{os.environ['PATH']}"
+    path = f"{tmp_path}:{os.environ['PATH']}"
 
     def run(script: str) -> tuple[int, str]:
-        variables = {**os.environ, "PATH": path, "PYTHONPATH": str(tmp_path)}
+        variables = with_warm_shoal({**os.environ, "PATH": path})
         done = subprocess.run(
             ["bash", "-c", script], cwd=tmp_path, env=variables, capture_output=True, text=True
         )
@@ -40,22 +42,26 @@ def sh(tmp_path: Path) -> Shell:
 
 
 @pytest.fixture
-def on_arm(sh: Shell, tmp_path: Path) -> Shell:
+def on_arm(sh: Shell, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Shell:
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     (tmp_path / "sitecustomize.py").write_text("import platform; platform.machine = lambda: 'aarch64'")
     return sh
 
 
 @pytest.mark.parametrize(
     ("command", "advice"),
-    [
-        ("shoal sim one.yaml", 'with "shoal play" for a scenario'),
-        ("shoal sim one.yaml --guest", 'with "shoal play one.yaml"'),
-        ("shoal sim one.yaml --name mine", "leave it out"),
-        (
-            "python -c \"import shoal; shoal.play('one.yaml', guest=True)\"",
-            "shoal.play('one.yaml', live=True)",
-        ),
-    ],
+    one_in(
+        4,
+        [
+            ("shoal sim one.yaml", 'with "shoal play" for a scenario'),
+            ("shoal sim one.yaml --guest", 'with "shoal play one.yaml"'),
+            ("shoal sim one.yaml --name mine", "leave it out"),
+            (
+                "python -c \"import shoal; shoal.play('one.yaml', guest=True)\"",
+                "shoal.play('one.yaml', live=True)",
+            ),
+        ],
+    ),
 )
 def test_advice_on_arm_needs_no_guest_kernel(command: str, advice: str, on_arm: Shell) -> None:
     _, said = on_arm(command)
@@ -63,6 +69,7 @@ def test_advice_on_arm_needs_no_guest_kernel(command: str, advice: str, on_arm: 
     assert "--guest" not in said
 
 
+@pytest.mark.long
 def test_a_lab_on_arm_advises_what_runs_a_lab(on_arm: Shell, jails: None, docker_cli: str) -> None:
     code, said = on_arm("""
         export SHOAL_HOME=$(mktemp -d); trap 'shoal down; rm -r $SHOAL_HOME' EXIT
@@ -76,11 +83,15 @@ def test_a_lab_on_arm_advises_what_runs_a_lab(on_arm: Shell, jails: None, docker
 
 @pytest.mark.parametrize(
     "command",
-    [
-        "sed -i 's/alpine/python/; s/sleep,/python, -c,/' one.yaml; shoal sim one.yaml --python $PWD/slow",
-        "cp slow go; touch main.go; shoal maelstrom test -w echo --bin main.go",
-        "cp slow node; touch main.js; shoal maelstrom test -w echo --bin main.js",
-    ],
+    one_in(
+        3,
+        [
+            "sed -i 's/alpine/python/; s/sleep,/python, -c,/' one.yaml;"
+            " shoal sim one.yaml --python $PWD/slow",
+            "cp slow go; touch main.go; shoal maelstrom test -w echo --bin main.go",
+            "cp slow node; touch main.js; shoal maelstrom test -w echo --bin main.js",
+        ],
+    ),
 )
 def test_a_start_that_times_out_is_undecided(command: str, sh: Shell, tmp_path: Path) -> None:
     script = """case "$*" in --version) echo v20.0.0 ;; *) exec sleep 30 ;; esac"""

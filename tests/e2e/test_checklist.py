@@ -20,6 +20,8 @@ from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.support.waiting import TIMEOUT_S
 
+pytestmark = pytest.mark.long
+
 N1, N2 = "node-1", "node-2"
 SLEEP = ("alpine", "sleep", "100000")
 FORMAT = ("--format", "{{.Name}} {{.Driver}} {{.Scope}}")
@@ -45,7 +47,6 @@ def test_line_1_the_networks_of_a_fresh_node(docker_at: Docker, docker: Docker, 
     assert {"docker_gwbridge bridge local", "ingress overlay swarm", *fresh} <= set(in_swarm)
 
 
-@pytest.mark.long
 def test_line_2_bridges_give_the_same_address_again_and_overlays_the_next(
     docker_at: Docker, docker: Docker, alone: Path
 ) -> None:
@@ -85,7 +86,6 @@ def test_line_4_names_on_a_users_network_only(docker_at: Docker, alone: Path) ->
     docker_at(alone, "network", "rm", "named")
 
 
-@pytest.mark.long
 def test_line_5_two_bridges_are_apart_but_for_published_ports(docker_at: Docker, alone: Path) -> None:
     for name in ("left", "right"):
         docker_at(alone, "network", "create", name)
@@ -157,7 +157,6 @@ def test_line_9_an_overlay_that_is_not_attachable(docker: Docker) -> None:
     docker(N1, "network", "rm", "line9")
 
 
-@pytest.mark.long
 def test_line_10_an_overlay_s_mtu_hardware_address_and_identifier(lab_home: Path, docker_at: Docker) -> None:
     """On a fresh swarm, because it speaks of the first overlay."""
     fresh = start(ClusterOptions(name="check-fresh", nodes=1, managers=1), lambda _: None)
@@ -176,7 +175,6 @@ def test_line_10_an_overlay_s_mtu_hardware_address_and_identifier(lab_home: Path
         stop("check-fresh")
 
 
-@pytest.mark.long
 def test_line_13_with_the_tunnel_cut_names_resolve_and_traffic_does_not(
     docker: Docker, cluster: object
 ) -> None:

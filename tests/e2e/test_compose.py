@@ -16,6 +16,8 @@ from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.support.waiting import TIMEOUT_S, wait_until
 
+pytestmark = pytest.mark.long
+
 APPLICATION = """
 services:
   web:

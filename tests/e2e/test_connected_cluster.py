@@ -24,13 +24,14 @@ from shoal.scenario.files.load import load
 from shoal.scenario.worlds.testbed import Unsupported
 from tests.support.connected import connected_to
 from tests.support.waiting import TIMEOUT_S, wait_until
+from tests.support.warm_command import warm_shoal
 
-pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("connected")]
+pytestmark = [pytest.mark.long, pytest.mark.xdist_group("connected")]
 NEAR, FAR = "near", "near-far"
 
 
 def shoal(words):
-    command = [sys.executable, "-m", "shoal", *words.split(), "--name", FAR]
+    command = [warm_shoal(), *words.split(), "--name", FAR]
     return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
 
 

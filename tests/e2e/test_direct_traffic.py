@@ -6,7 +6,6 @@ import json
 import re
 import signal
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -21,6 +20,7 @@ from shoal.cluster.record import Cluster, require_running_cluster
 from tests.e2e.conftest import Docker
 from tests.e2e.test_trace import shoal
 from tests.support.waiting import wait_until
+from tests.support.warm_command import warm_shoal
 
 pytestmark = pytest.mark.long
 
@@ -153,7 +153,7 @@ timeline:
 def test_a_scenario_leaves_traffic_in_the_kernel_until_its_fault(pair: Cluster, tmp_path: Path) -> None:
     grows("direct")
     (tmp_path / "s.yaml").write_text(SCENARIO % ("1m", "2m"))
-    play = [sys.executable, "-m", "shoal", "play", "s.yaml", "--name", NAME, "--report", "run.html"]
+    play = [warm_shoal(), "play", "s.yaml", "--name", NAME, "--report", "run.html"]
     with subprocess.Popen(play, cwd=tmp_path, stdout=subprocess.PIPE, text=True) as playing:
         try:
             assert playing.stdout is not None

@@ -14,6 +14,8 @@ from docker.types import IPAMConfig, IPAMPool, SecretReference
 from shoal.cluster.record import Cluster
 from tests.support.waiting import TIMEOUT_S, wait_until
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture
 def client(cluster: Cluster) -> Iterator[DockerClient]:

@@ -17,6 +17,7 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import start, stop
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
+from tests.support.choice import one_in
 from tests.support.waiting import TIMEOUT_S
 
 TABLE = tomllib.loads((Path(__file__).parents[1] / "data" / "docker-errors.toml").read_text())
@@ -89,7 +90,7 @@ def _split(*wanted: str) -> list[list[str]]:
     return [words for words in commands if all(word in words for word in wanted)]
 
 
-@pytest.mark.parametrize("row", BY_COMMAND, ids=lambda row: row["what"])
+@pytest.mark.parametrize("row", one_in(6, BY_COMMAND), ids=lambda row: row["what"])
 def test_the_docker_command_says_it(standing: Nodes, docker_at: Docker, row: dict[str, Any]) -> None:
     done = docker_at(standing[row.get("node", NODE)], *shlex.split(row["docker"]))
     assert done.code == row.get("exit", 1), done
@@ -108,6 +109,7 @@ def test_the_api_says_it(standing: Nodes, row: dict[str, Any]) -> None:
     assert refused.value.status == status
 
 
+@pytest.mark.long
 def test_a_beginning_of_two_ids_is_ambiguous(others: Nodes) -> None:
     engine = EngineClient(others["alone"], TIMEOUT_S)
     begun: dict[str, int] = {}

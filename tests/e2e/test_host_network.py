@@ -6,10 +6,14 @@ import socket
 from collections.abc import Callable
 from urllib.request import urlopen
 
+import pytest
+
 from shoal.cluster.processes import port_bind_error
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.support.waiting import TIMEOUT_S, wait_until
+
+pytestmark = pytest.mark.long
 
 
 def test_two_web_servers_on_one_host_collide_and_on_two_hosts_do_not(

@@ -12,7 +12,7 @@ from tests.node.images.terminal import Terminal
 from tests.support.session import need_command
 from tests.support.waiting import TIMEOUT_S
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
 
 ONE, TWO, THREE = "192.168.65.2", "192.168.65.3", "192.168.65.4"
 ADMIN = "--network host --cap-add NET_ADMIN"
@@ -90,13 +90,12 @@ CUTS = [
 
 @pytest.mark.parametrize(
     ("command", "cut", "spared"),
-    [*CUTS[:2], *(pytest.param(*cut, marks=pytest.mark.long) for cut in CUTS[2:])],
+    CUTS,
 )
 def test_a_rule_cuts_what_it_cuts_on_docker(shell, command, cut, spared):
     shell(f"soon {cut}; {command}; fails {cut}; soon {spared}; admin nft delete table ip t; soon {cut}")
 
 
-@pytest.mark.long
 def test_docker_user_sees_the_published_port_and_can_reject(shell):
     need_command("iptables", "iptables")
     shell("admin iptables -I DOCKER-USER -p tcp -m conntrack --ctorigdstport 18432 -j REJECT")
@@ -104,7 +103,6 @@ def test_docker_user_sees_the_published_port_and_can_reject(shell):
     shell(f"admin iptables -A FORWARD -j DROP; soon {PAGE}; admin iptables -D FORWARD -j DROP")
 
 
-@pytest.mark.long
 def test_the_rules_of_docker_still_hold(shell):
     shell(
         "docker network create --internal inner; docker run -d --name inner --network inner alpine sleep 999"
@@ -116,7 +114,6 @@ def test_the_rules_of_docker_still_hold(shell):
     shell("docker rm -f inner; docker network rm inner")
 
 
-@pytest.mark.long
 def test_a_floating_address_serves_the_routing_mesh(shell):
     shell(
         "docker service create -d --name mesh -p 18433:80 --constraint node.hostname==node-3 "
@@ -129,7 +126,6 @@ def test_a_floating_address_serves_the_routing_mesh(shell):
     shell("docker service rm mesh")
 
 
-@pytest.mark.long
 def test_a_macvlan_device_reaches_the_containers_of_its_host(shell):
     shell("""
         docker network create -d macvlan -o parent=eth0 --subnet 192.168.65.0/24 mac
@@ -150,7 +146,6 @@ LISTEN = OSPF + (
 )
 
 
-@pytest.mark.long
 def test_any_protocol_passes_by_multicast_unless_a_fault_cuts_it(shell):
     listen = f'admin python3 -c "{LISTEN}"'
     shell(f'on node-2 run -d --name speaker --network host host python3 -c "{SPEAK}"; soon {listen}')
@@ -160,7 +155,6 @@ def test_any_protocol_passes_by_multicast_unless_a_fault_cuts_it(shell):
     shell("on node-2 rm -f speaker")
 
 
-@pytest.mark.long
 def test_a_worker_whose_managers_block_it_is_down_until_the_rule_goes(shell):
     state = "is() { docker node inspect -f '{{.Status.State}}' $1 | grep -x $2; }; "
     shell("docker node demote node-2 node-3")
@@ -168,7 +162,6 @@ def test_a_worker_whose_managers_block_it_is_down_until_the_rule_goes(shell):
     shell(state + "admin nft delete table ip t; soon is node-3 ready")
 
 
-@pytest.mark.long
 def test_closing_the_gossip_port_ends_far_names_and_keeps_the_store(shell):
     shell(rule("input", "meta l4proto { tcp, udp } th dport 7946 drop"))
     shell("soon fails docker exec near nslookup -type=a far.")
@@ -176,7 +169,6 @@ def test_closing_the_gossip_port_ends_far_names_and_keeps_the_store(shell):
     shell("admin nft delete table ip t; soon pings near far")
 
 
-@pytest.mark.long
 def test_a_change_without_effect_is_named_and_all_ends_with_a_reboot(cluster, shell):
     assert [node["ineffective_changes"] for node in nodes(shell)] == [[], [], []]
     change = "ip address add 192.168.65.202/24 dev eth0; ip link set docker_gwbridge mtu 1400"
@@ -193,7 +185,6 @@ def test_a_change_without_effect_is_named_and_all_ends_with_a_reboot(cluster, sh
     assert named not in shell("shoal status")
 
 
-@pytest.mark.long
 def test_a_run_remembers_a_change_without_effect_if_its_host_is_killed_at_once(cluster, shell):
     admin = {"image": "alpine", "command": "sleep 999", "network_mode": "host", "cap_add": ["NET_ADMIN"]}
     admin["restart"] = "always"

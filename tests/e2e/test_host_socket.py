@@ -12,6 +12,8 @@ import pytest
 
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.long
+
 RULE = "gives no more of the real machine"
 SOCKET = "/var/run/docker.sock:/var/run/docker.sock"
 CLIENT = """
@@ -278,7 +280,6 @@ def test_it_gets_no_hold_on_the_swarm(caller):
     assert caller.is_refused("POST", "/nodes/node-2/update?version=1", {"Role": role})
 
 
-@pytest.mark.long
 def test_its_builds_read_no_files_and_no_cache_of_the_user(caller, docker_on):
     cache = f"RUN --mount=type=cache,id={os.urandom(8).hex()},target=/c"
     mine = f"FROM alpine:built-in\n{cache} echo private-text >/c/file".encode()
@@ -293,7 +294,6 @@ def test_its_builds_read_no_files_and_no_cache_of_the_user(caller, docker_on):
     )
 
 
-@pytest.mark.long
 def test_its_services_keep_the_limit_on_other_hosts_and_through_updates(caller, docker_on, server):
     def error_of(name):
         tasks = docker_on("node-1", "service", "ps", "--no-trunc", "--format", "{{.Error}}", name)
@@ -341,7 +341,6 @@ def test_its_services_keep_the_limit_on_other_hosts_and_through_updates(caller, 
         wait_until(lambda: docker_on("node-2", "volume", "rm", "e2e-alias").code == 0)
 
 
-@pytest.mark.long
 def test_the_ports_of_its_services_are_open_only_to_simulated_hosts(caller, docker_on, server):
     port = server.getsockname()[1]
     server.close()

@@ -13,7 +13,7 @@ from tests.node.images.terminal import Terminal
 from tests.support.session import need_command
 from tests.support.waiting import TIMEOUT_S, wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
 
 MORE_WORDS = f"""
 admin() {{ docker run --rm {ADMIN} host "$@"; }}
@@ -95,7 +95,6 @@ def test_a_rule_between_two_containers_of_a_bridge_cuts_them_or_is_named(shell):
     shell(f"admin nft flush chain ip filter DOCKER-USER; soon pings outward {WEB}")
 
 
-@pytest.mark.long
 def test_the_rules_follow_networks_and_ports_and_are_in_force(shell):
     need_command("iptables", "iptables")
     listing = "admin sh -c 'iptables -S; iptables -t nat -S' 2>/dev/null"
@@ -118,7 +117,6 @@ def test_the_rules_follow_networks_and_ports_and_are_in_force(shell):
     expect_speed_and_connections(shell)
 
 
-@pytest.mark.long
 def test_conntrack_and_the_bridge_know_what_came_before_them(shell):
     need_command("conntrack", "conntrack")
     shown = shell("admin conntrack -L")
@@ -135,7 +133,6 @@ def test_the_port_of_the_overlays_stays_open_and_its_device_is_hidden(shell):
     shell("soon pings near 10.77.0.20")
 
 
-@pytest.mark.long
 def test_a_vxlan_device_of_the_user_shares_the_port_of_the_overlays(shell):
     for number, other in ((1, TWO), (2, ONE)):
         device = f"ip link add mine up type vxlan id 77 remote {other} dstport 4789 dev eth0"
@@ -147,14 +144,16 @@ def test_a_vxlan_device_of_the_user_shares_the_port_of_the_overlays(shell):
     expect_speed_and_connections(shell)
 
 
-@pytest.mark.long
+def without_arp_and_numbers(trace):
+    """Return the packets of a trace. Whether it has ARP depends on the age of the senders' caches."""
+    packets = [packet for packet in trace.split("\n\n") if not packet.startswith("ARP ")]
+    return [re.sub(r"[\d. ]+", " ", packet) for packet in packets]
+
+
 def test_a_trace_is_the_same_whether_or_not_the_kernel_forwards(shell):
     def hops():
         targets = f"node-2/client {ONE}:18442", f"node-1/web {TWO}", f"node-1/outward {WEB}:80"
-        return [
-            re.sub(r"[\d. ]+", " ", shell(f"shoal trace {target} >/dev/null; shoal trace {target}"))
-            for target in targets
-        ]
+        return [without_arp_and_numbers(shell(f"shoal trace {target}")) for target in targets]
 
     before = hops()
     shell(f"docker run -d --name admin {ADMIN} host sleep 999")
@@ -164,7 +163,6 @@ def test_a_trace_is_the_same_whether_or_not_the_kernel_forwards(shell):
         shell("docker rm -f admin")
 
 
-@pytest.mark.long
 def test_the_open_port_follows_the_swarm(shell):
     """This test comes last, because it ends the swarm."""
     shell("admin true; docker swarm leave --force")

@@ -6,7 +6,11 @@ import contextlib
 import json
 from urllib.request import ProxyHandler, build_opener
 
+import pytest
+
 from tests.support.waiting import TIMEOUT_S, wait_until
+
+pytestmark = pytest.mark.long
 
 
 def test_real_containers_use_ipv6(real) -> None:

@@ -10,6 +10,7 @@ from tests.support.contacts import contacts_of
 pytestmark = pytest.mark.usefixtures("lab_home", "namespaces")
 
 
+@pytest.mark.long
 def test_a_call_after_the_pings_of_a_recovery_is_the_first_contact() -> None:
     with shoal.live(nodes=2) as swarm:
         swarm.create_network("app")

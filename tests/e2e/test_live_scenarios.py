@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import subprocess
-import sys
 from collections.abc import Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass
@@ -22,6 +21,7 @@ from shoal.scenario.incidents.incident import incident, names
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_duration_of
 from tests.e2e.side_by_side import Environment, side_by_side
+from tests.support.warm_command import warm_shoal
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 PLAY_S = 150.0
@@ -69,7 +69,7 @@ LONGEST_FIRST = sorted(plays(), key=lambda play: (-play.lasts_s, play.name))
 
 
 def played(play: Play, environment: Environment) -> dict[str, Any]:
-    command = [sys.executable, "-m", "shoal", *play.command, "--json"]
+    command = [warm_shoal(), *play.command, "--json"]
     done = subprocess.run(
         command, capture_output=True, text=True, timeout=PLAY_S, env=environment, check=False
     )

@@ -10,6 +10,8 @@ import pytest
 from tests.node.images.making import busybox
 from tests.support.ordinary_user import ordinary_user
 
+pytestmark = pytest.mark.long
+
 REMEDY = "sudo usermod --add-subuids"
 
 
@@ -90,7 +92,6 @@ def test_an_experiment_quotes_the_cause_and_does_not_fail(sh, command, script, k
     assert REMEDY in said
 
 
-@pytest.mark.long
 def test_the_cause_is_named_where_calls_cannot_be_watched(sh):
     """As in WSL, another program has the only seccomp listener."""
     (sh.folder / "base.tar").write_bytes(busybox())

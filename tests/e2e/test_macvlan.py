@@ -23,6 +23,8 @@ from tests.e2e.conftest import Docker
 from tests.e2e.test_capture import capture
 from tests.support.waiting import TIMEOUT_S
 
+pytestmark = pytest.mark.long
+
 VLAN = 10
 PINGS = 6
 """Three, and their answers."""
@@ -83,7 +85,6 @@ def tagged_pings(tshark: str, path: Path) -> list[list[str]]:
     return [line.split("\t") for line in read.stdout.splitlines()]
 
 
-@pytest.mark.long
 def test_the_frames_between_two_hosts_carry_the_tag(
     vlan: None, cluster: Cluster, docker: Docker, tshark: str, needs_root: None, tmp_path: Path
 ) -> None:

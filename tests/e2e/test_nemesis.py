@@ -19,6 +19,7 @@ def test_a_simulated_swarm_survives_the_stress_test() -> None:
     assert history.counts["nemesis"] > 5
 
 
+@pytest.mark.long
 def test_the_stress_test_finds_a_planted_bug() -> None:
     with DEFECTS["watcher-stays"].plant():
         assert any("leaks: " in found for found in simulated(1, 4, StressPlan(6.0, users=3)).found)

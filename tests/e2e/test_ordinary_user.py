@@ -30,6 +30,7 @@ def close(sh, folder, script="true"):
     sh(f"fails ls {folder}")
 
 
+@pytest.mark.long
 def test_a_closed_folder_and_its_parts_can_be_mounted_again(sh):
     close(sh, "closed", "mkdir part; echo kept >part/file")
     sh("docker volume create -o type=none -o o=bind -o device=$PWD/closed/part bound")

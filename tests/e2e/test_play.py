@@ -24,6 +24,7 @@ from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator import play as simulated
 from tests.support.choice import sampled
 from tests.support.waiting import TIMEOUT_S, wait_until
+from tests.support.warm_command import warm_shoal
 
 SCENARIOS = sorted((Path(__file__).parent / "scenarios").glob("*.yaml"))
 
@@ -59,7 +60,7 @@ def left(cluster: Cluster) -> tuple[list[str], ...]:
 
 def faults(cluster: Cluster) -> object:
     """All faults of a cluster."""
-    listed = [sys.executable, "-m", "shoal", "chaos", "list", "--json", "--name", cluster.name]
+    listed = [warm_shoal(), "chaos", "list", "--json", "--name", cluster.name]
     return json.loads(subprocess.run(listed, capture_output=True, text=True, check=True).stdout)
 
 
@@ -80,6 +81,7 @@ def test_a_scenario_passes_in_both_worlds_and_leaves_the_cluster_as_it_was(
     assert left(cluster) == before
 
 
+@pytest.mark.long
 @pytest.mark.alone
 def test_what_fails_is_told_with_its_packets_and_the_cluster_is_as_it_was(cluster: Cluster) -> None:
     scenario = parse(
@@ -147,6 +149,7 @@ def test_whoever_ends_a_play_finds_the_cluster_as_it_was(
     assert left(cluster) == before, "node-2 answers, too"
 
 
+@pytest.mark.long
 async def test_a_stage_is_left_as_it_was_however_often_somebody_cancels_that(cluster: Cluster) -> None:
     before = await asyncio.to_thread(left, cluster)
     frozen = asyncio.Event()
@@ -229,6 +232,7 @@ def test_the_image_python_is_the_environment_that_the_user_names(tmp_path: Path)
     assert json.loads(played.stdout)["steps"][0]["said"] == f"{tmp_path}/own ['own', 'own.yaml']\n"
 
 
+@pytest.mark.long
 def test_a_cluster_of_its_own_ends_with_a_player_that_is_killed(lab_home: Path, tmp_path: Path) -> None:
     (tmp_path / "long.yaml").write_text("title: Long\nnodes: 1\nlasts: 10m")
     command = [sys.executable, "-m", "shoal", "play", str(tmp_path / "long.yaml")]

@@ -13,6 +13,8 @@ from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.long
+
 EXAMPLE = Path(__file__).parents[2] / "deploy" / "plugins" / "example.py"
 NAME = "e2e-wires"
 

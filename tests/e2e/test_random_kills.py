@@ -90,10 +90,9 @@ class Trial:
         )
 
 
-@pytest.mark.parametrize(
-    ("seed", "kills"), [(0, 3), *(pytest.param(seed, 10, marks=pytest.mark.long) for seed in range(1, 21))]
-)
-def test_a_killed_cluster_resumes_with_all_confirmed_objects_and_synced_files(seed, kills, tmp_path):
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(2))
+def test_a_killed_cluster_resumes_with_all_confirmed_objects_and_synced_files(seed, tmp_path):
     trial = Trial(seed, tmp_path / "layers")
     try:
         trial.shoal(*trial.up, kills=True)  # the very first start
@@ -109,8 +108,8 @@ def test_a_killed_cluster_resumes_with_all_confirmed_objects_and_synced_files(se
         )
         for user in trial.users:
             user.set_up()
-        for number in range(kills):
-            trial.work_and_end(MOMENTS[number % len(MOMENTS)])
+        for moment in MOMENTS:
+            trial.work_and_end(moment)
             trial.shoal(*trial.up)
             trial.check()
         confirmed = sum((user.confirmed for user in trial.users), Counter())

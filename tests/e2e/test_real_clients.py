@@ -6,15 +6,15 @@ import json
 import re
 import signal
 import subprocess
-import sys
 
 import pytest
 
 from tests.support.waiting import TIMEOUT_S
+from tests.support.warm_command import warm_shoal
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("lab_home", "crun", "namespaces")]
 
-SHOAL = (sys.executable, "-m", "shoal")
+SHOAL = (warm_shoal(),)
 BEAT = "import time\\nopen('/data/f', 'w').write('x')\\nwhile 1: print('at', time.time()); time.sleep(0.005)"
 
 

@@ -16,6 +16,8 @@ from tests.e2e.conftest import Docker
 from tests.node.containers.test_files import packed
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.long
+
 TREE = "mkdir -p /d/sub; echo x >/d/sub/f; ln /d/sub/f /d/hard; ln -s d /link; ln -s sub/f /d/rel"
 
 

@@ -19,6 +19,8 @@ from tests.e2e.conftest import Docker, Done
 from tests.support.session import need_command
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.long
+
 NAME = "lifetimes"
 
 On = Callable[..., Done]

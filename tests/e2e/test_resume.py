@@ -79,8 +79,8 @@ ENDINGS = {
 @pytest.mark.parametrize(
     ("options", "ending"),
     [
-        ("", "stop"),
         ("--simulated", "crash"),
+        pytest.param("", "stop", marks=long),
         pytest.param("--simulated", "stop", marks=long),
         pytest.param("--seed 7", "crash", marks=long),
         pytest.param("--etcd-members 3", "shutdown", marks=long),
@@ -126,6 +126,7 @@ def test_everything_is_back_after(options, ending, user):
     assert not user.directory.exists()
 
 
+@pytest.mark.long
 def test_a_refused_command_changes_nothing_and_down_names_what_it_deletes(user):
     user("shoal up -d --hosts 2; docker volume create work; shoal stop")
     before = user.files()
@@ -180,12 +181,13 @@ def test_data_that_cannot_be_opened_is_refused_and_kept(user):
     assert user("shoal up -d 2>/dev/null; docker volume ls -q") == "work"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("options", "between"),
     [
         ("--no-swarm", "true"),
-        pytest.param("", "true", marks=long),
-        pytest.param("", "shoal stop", marks=long),
+        ("", "true"),
+        ("", "shoal stop"),
     ],
 )
 def test_more_hosts_are_added(options, between, user):
@@ -284,6 +286,7 @@ def test_of_two_commands_at_once_one_resumes(user):
     assert user("docker volume ls -q") == "work"
 
 
+@pytest.mark.long
 def test_a_process_of_another_boot_is_not_taken_for_the_cluster(user):
     user("shoal up -d --simulated --hosts 1; shoal stop")
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as stranger:

@@ -17,6 +17,7 @@ from shoal.cluster.lifecycle import stop
 from shoal.cluster.processes import find_cluster_processes
 from shoal.cluster.record import cluster_directory_path, load
 from tests.support.waiting import TIMEOUT_S
+from tests.support.warm_command import warm_shoal
 
 
 @pytest.fixture(scope="module")
@@ -25,7 +26,7 @@ def shoal(tmp_path_factory: pytest.TempPathFactory) -> Iterator[object]:
 
     def run(*arguments: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(
-            [sys.executable, "-m", "shoal", *arguments],
+            [warm_shoal(), *arguments],
             capture_output=True,
             text=True,
             timeout=TIMEOUT_S,
@@ -121,6 +122,7 @@ def test_a_taken_port_is_named_with_what_to_do(shoal) -> None:  # type: ignore[n
     assert not cluster_directory_path("one").exists()
 
 
+@pytest.mark.long
 def test_down_ends_everything_when_the_record_is_broken(shoal) -> None:  # type: ignore[no-untyped-def]
     up(shoal, "one", 86)
     cluster = load("one")
@@ -182,6 +184,7 @@ def test_mistakes_are_one_sentence(shoal) -> None:  # type: ignore[no-untyped-de
         assert words in done.stderr
 
 
+@pytest.mark.long
 def test_env_points_docker_at_a_node(shoal, standing: str) -> None:  # type: ignore[no-untyped-def]
     done = shoal("env", "node-1", "--name", standing)
     assert done.stdout.startswith("export DOCKER_HOST=unix://")

@@ -6,7 +6,6 @@ import fcntl
 import os
 import signal
 import subprocess
-import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,6 +15,7 @@ import pytest
 from shoal.cluster.record import Cluster
 from tests.e2e.conftest import Docker
 from tests.support.waiting import TIMEOUT_S
+from tests.support.warm_command import warm_shoal
 
 FIELDS = (
     "frame.interface_name",
@@ -39,7 +39,7 @@ class Shoal:
 
     def start(self, *arguments: str, **more: int) -> subprocess.Popen[str]:
         """Run it beside the test."""
-        command = [sys.executable, "-m", "shoal", *arguments, "--name", self.cluster]
+        command = [warm_shoal(), *arguments, "--name", self.cluster]
         return subprocess.Popen(command, stderr=subprocess.PIPE, text=True, **more)  # type: ignore[call-overload, no-any-return]
 
     def run(self, *arguments: str) -> str:

@@ -35,6 +35,7 @@ Membership.register_as_member, participation.TIMEOUT_S = late, 0
 """
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_ready_hosts_have_joined_and_only_a_fault_ends_a_lease(lab_home, tmp_path, monkeypatch):
     (tmp_path / "sitecustomize.py").write_text(SLOW_JOIN)

@@ -7,7 +7,6 @@ import re
 import selectors
 import signal
 import subprocess
-import sys
 import time
 import urllib.request
 from base64 import b64encode
@@ -26,6 +25,9 @@ from shoal.cluster.processes import is_process_alive, send_signal
 from shoal.cluster.record import Cluster, require_running_cluster
 from tests.support.real_broker import RealBroker
 from tests.support.waiting import TIMEOUT_S, wait_until
+from tests.support.warm_command import warm_shoal
+
+pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
 NAME = "watched"
@@ -93,7 +95,7 @@ def subscriber(watched: Cluster, mosquitto_sub: str) -> Iterator[Subscriber]:
 
 
 def typed(*arguments: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, "-m", "shoal", *arguments]
+    command = [warm_shoal(), *arguments]
     return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)
 
 
@@ -138,7 +140,6 @@ def test_a_container_a_fault_and_drops_are_seen(subscriber: Subscriber) -> None:
     assert metrics["frames"]["transmitted_bytes"] > 0
 
 
-@pytest.mark.long
 def test_a_node_that_dies_is_missed_by_the_broker_at_once_and_by_its_peers_when_its_lease_ends(
     subscriber: Subscriber,
 ) -> None:
@@ -152,7 +153,6 @@ def test_a_node_that_dies_is_missed_by_the_broker_at_once_and_by_its_peers_when_
     subscriber.until(lambda topic, state: topic.endswith("/node-3/state") and state["status"] == "online")
 
 
-@pytest.mark.long
 def test_a_fault_of_its_plane_keeps_telemetry_from_getting_out(subscriber: Subscriber) -> None:
     assert "shoal_members" in shoal("metrics", "node-2", "--name", NAME)
     shoal("chaos", "loss", "100%", "--on", "node-2", "--plane", "telemetry", "--name", NAME)
@@ -222,7 +222,6 @@ def test_prometheus_gets_in_by_the_configuration_that_is_printed_for_it(watched:
         assert urllib.request.urlopen(asked, timeout=TIMEOUT_S).status == 200
 
 
-@pytest.mark.long
 async def test_an_insecure_cluster_uses_the_broker_that_is_there_already_and_leaves_it_alone(
     lab_home: Path, tmp_path: Path, mosquitto: str
 ) -> None:
@@ -240,7 +239,6 @@ async def test_an_insecure_cluster_uses_the_broker_that_is_there_already_and_lea
         broker.kill()
 
 
-@pytest.mark.long
 def test_a_broker_that_was_named_is_the_one_that_is_listened_to(lab_home: Path, watched: Cluster) -> None:
     start(ClusterOptions(name="guest", nodes=1, broker=watched.mqtt_broker_address), lambda _: None)
     try:
@@ -250,7 +248,6 @@ def test_a_broker_that_was_named_is_the_one_that_is_listened_to(lab_home: Path, 
         stop("guest")
 
 
-@pytest.mark.long
 def test_bare_tools_see_all_of_an_insecure_cluster_and_its_broker_ends_with_it(lab_home: Path) -> None:
     cluster = start(ClusterOptions(name="brief", nodes=1, insecure=True), lambda _: None)
     store, _, port = cluster.mqtt_broker_address.partition(":")
@@ -266,7 +263,6 @@ def test_bare_tools_see_all_of_an_insecure_cluster_and_its_broker_ends_with_it(l
     assert not is_process_alive(broker)
 
 
-@pytest.mark.long
 def test_a_broker_that_is_killed_comes_back_and_is_told_anew(watched: Cluster) -> None:
     assert "node-1 " in shoal("events", "--name", NAME)
     killed = require_running_cluster(NAME).broker_process

@@ -14,6 +14,8 @@ from tests.e2e.conftest import Docker
 from tests.e2e.test_host_socket import RULE, SOCKET
 from tests.support.waiting import wait_until
 
+pytestmark = pytest.mark.long
+
 CURL = ("curl", "-s", "--unix-socket", "/var/run/docker.sock", "-H", "Content-Type: application/json")
 
 
@@ -105,7 +107,6 @@ def test_a_build_server_finds_itself_and_passes_on_its_workspace(host: Host) -> 
     assert RULE in create(f"{source}/../..")
 
 
-@pytest.mark.long
 def test_a_monitor_counts_the_cpu_time_of_ended_processes(host: Host) -> None:
     def cpu_s() -> float:
         stats = host.get("tools-monitor", "/containers/tools-busy/stats?stream=0&one-shot=1")

@@ -6,7 +6,6 @@ import asyncio
 import json
 import re
 import subprocess
-import sys
 from collections.abc import AsyncIterator, Iterator
 
 import pytest
@@ -18,12 +17,13 @@ from shoal.node.chaos.changes import FaultChange
 from shoal.node.model.capture import CapturedFrames
 from tests.e2e.conftest import Docker
 from tests.support.waiting import TIMEOUT_S
+from tests.support.warm_command import warm_shoal
 
 
 def shoal(*arguments: str) -> subprocess.CompletedProcess[str]:
     """The command."""
     return subprocess.run(
-        [sys.executable, "-m", "shoal", *arguments],
+        [warm_shoal(), *arguments],
         capture_output=True,
         text=True,
         timeout=TIMEOUT_S,
@@ -50,6 +50,7 @@ def traced(cluster: Cluster, container: str, target: str) -> PacketPath:
     return trace(present, present.node_by_name("node-1"), container, target)
 
 
+@pytest.mark.long
 def test_other_pings_and_connections_to_the_same_target_are_left_out(
     cluster: Cluster, docker: Docker, far: str
 ) -> None:
@@ -177,6 +178,7 @@ def test_a_published_port_is_followed_through_both_translations(cluster: Cluster
     assert format_path(closed)[-1] == "The connection was refused: no program listens there."
 
 
+@pytest.mark.long
 def test_the_choice_of_a_balancer_is_explained(cluster: Cluster, docker: Docker) -> None:
     docker("node-1", "network", "create", "-d", "overlay", "--attachable", "shops")
     docker(

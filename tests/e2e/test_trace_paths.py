@@ -32,7 +32,7 @@ from shoal.node.wire.tcp_head import peek_tcp_header
 from tests.support.terminal import terminal
 from tests.support.waiting import TIMEOUT_S
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 SWARM = """
 eval "$(shoal env node-1)"
@@ -92,7 +92,7 @@ ROUTES = [
 ]
 
 
-@pytest.fixture(scope="module", params=["simulated", pytest.param("live", marks=pytest.mark.long)])
+@pytest.fixture(scope="module", params=["simulated", "live"])
 def swarm(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory, docker_cli: Path
 ) -> Iterator[Cluster]:
@@ -174,7 +174,6 @@ def test_the_command_follows_the_mesh(swarm: Cluster) -> None:
     assert_known_path(route, trace(swarm, swarm.node_by_name("node-3"), "plain3", route.target))
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("swarm", ["another-live"], indirect=True)  # the test changes its hosts for good
 def test_paths_stay_the_same_when_the_kernel_routes_for_the_hosts(swarm: Cluster) -> None:
     admin = {

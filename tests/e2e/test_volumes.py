@@ -11,6 +11,8 @@ from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.node.edge.builtin_images.machine import READ_ONLY
 from tests.e2e.conftest import Docker
 
+pytestmark = pytest.mark.long
+
 
 def says(docker: Docker, script: str, *options: str) -> str:
     """What a shell script prints in a container with these options."""

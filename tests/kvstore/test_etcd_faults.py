@@ -267,6 +267,7 @@ class Writer:
             return
 
 
+@pytest.mark.long
 async def test_every_acknowledged_write_is_seen_once_while_etcd_is_killed_again_and_again(
     etcd: EtcdProcess, store: EtcdStore
 ) -> None:

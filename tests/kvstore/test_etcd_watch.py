@@ -38,6 +38,7 @@ async def test_a_big_history_that_etcd_cuts_up_arrives_whole(store: EtcdStore) -
     ] == expected
 
 
+@pytest.mark.long
 async def test_a_long_history_arrives_in_order(store: EtcdStore) -> None:
     # etcd sends at most 1000 revisions in one response.
     first = (await store.commit(Transaction(operations=(Put("long", b""),)))).revision

@@ -16,6 +16,7 @@ import pytest
 
 from shoal.cluster.address_blocks import reserve_address_block
 from tests.promises.record_data import PLACE, move_paths
+from tests.support.warm_command import warm_shoal
 
 DATA = Path(__file__).with_name("data")
 
@@ -51,7 +52,7 @@ class Place:
         return json.loads((self.path / name).read_text())
 
     def python(self, *words: str, cwd: str = "") -> subprocess.CompletedProcess[str]:
-        command = [sys.executable, "-m", *words]
+        command = [warm_shoal(), *words[1:]] if words[0] == "shoal" else [sys.executable, "-m", *words]
         done = subprocess.run(
             command, cwd=self.path / cwd, env=self.environment, capture_output=True, text=True, timeout=250
         )

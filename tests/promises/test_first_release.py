@@ -90,6 +90,7 @@ def test_the_documentation_lists_the_removed_programs():
     assert sorted(INSTEAD) == REMOVED
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_up_takes_tls_and_the_file_for_prometheus_fits_its_cluster(place):
     assert "contradict each other" in place.refusal("up -d --tls --insecure")

@@ -11,6 +11,7 @@ from shoal.cluster.simulated import recording
 from shoal.cluster.simulated.replay import replay
 from tests.promises.histories import User, stored
 from tests.promises.test_stored_data import lost
+from tests.support.choice import sampled
 
 RELEASES = sorted(
     file.name.removeprefix("histories-").removesuffix(".json.xz")
@@ -19,10 +20,12 @@ RELEASES = sorted(
 HISTORIES = {
     f"{name} of {release}": history for release in RELEASES for name, history in stored(release).items()
 }
+USUAL = [name for name in HISTORIES if name.endswith("0.3.0") or name.startswith(("link-local", "gateway"))]
+"""The oldest recordings need the most rules of replay. CI replays all."""
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", HISTORIES)
+@pytest.mark.parametrize("name", sampled(HISTORIES, *USUAL))
 def test_a_recording_replays_to_the_same_state(tmp_path, name):
     (file := tmp_path / "old").write_text(HISTORIES[name]["recording"])
     with closing(replay(*recording.read(file))) as simulation:

@@ -22,6 +22,7 @@ from shoal.node.config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
 from shoal.node.edge.http.join_client import ensure_joined
 from shoal.node.edge.images.store import LayerStore
 from tests.promises.engine_api import call, logs, request, shown, until
+from tests.support.choice import one_in
 from tests.support.real_etcd import running_etcd
 
 pytestmark = pytest.mark.slow
@@ -120,7 +121,7 @@ def test_a_record_that_cannot_be_read_keeps_its_files(place):
                 assert file_of(socket, "done", "/note") == b"kept\n"
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", one_in(3, RELEASES))
 def test_a_cluster_record_opens(place, release):
     place.unpack(release)
     before, now = place.json("status.json"), json.loads(place.shoal("status --json"))
@@ -160,7 +161,9 @@ def test_recordings_and_saved_moments_play_to_the_same_state(place, release):
             ] == []
 
 
-@pytest.mark.parametrize("release", [release for release in RELEASES if release not in (FIRST, SECOND)])
+@pytest.mark.parametrize(
+    "release", one_in(6, [release for release in RELEASES if release not in (FIRST, SECOND)])
+)
 def test_a_kept_run_has_the_same_files_and_fields(place, release):
     place.unpack(release)
     place.shoal("sim kept.yaml --keep now")

@@ -13,3 +13,13 @@ def sampled(cases: Iterable[object], *always: str) -> list[object]:
     unknown = set(always) - {name for name, _ in names}
     assert not unknown, f"there are no such cases: {unknown}"
     return [pytest.param(case, marks=() if name in always else pytest.mark.long) for name, case in names]
+
+
+def one_in(step: int, cases: Iterable[object]) -> list[object]:
+    """Return the cases for parametrize. Of each ``step`` cases, all but the first get the marker `long`."""
+    return [
+        pytest.param(*(case if isinstance(case, tuple) else [case]), marks=pytest.mark.long)
+        if number % step
+        else case
+        for number, case in enumerate(cases)
+    ]

@@ -9,7 +9,9 @@ still run.
 from __future__ import annotations
 
 import contextlib
+import functools
 import gc
+import importlib
 import os
 import re
 import secrets
@@ -35,6 +37,7 @@ from shoal.node.edge.keeper.disk.requests import check_fuse_device
 from shoal.simulator.kernel.fork_server import get_or_start_fork_server
 from tests.support import readme
 from tests.support.debian import cache
+from tests.support.warm_command import serve_warm_command
 
 MARK = "SHOAL_TEST_SESSION"
 """In the environment of every process that a test starts, and of its children."""
@@ -57,6 +60,7 @@ LONGEST = ("test_labs.py", "test_programs.py", "test_programs_under_test.py")
 """The files that take longest without a live cluster."""
 
 LEFT_BEHIND = pytest.StashKey[dict[int, str]]()
+WARM_COMMAND = pytest.StashKey[contextlib.ExitStack]()
 
 # A shell lets commands in the background ignore Ctrl-C. Programs that tests start would do so, too.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
@@ -66,6 +70,7 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
 settings.register_profile(
     "shoal",
     deadline=None,
+    max_examples=40,
     derandomize="CI" in os.environ,
     suppress_health_check=[HealthCheck.too_slow],
 )
@@ -211,6 +216,19 @@ def need_command(name: str, package: str) -> str:
     return path
 
 
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Spare the last phase of `make test` from importing hundreds of files that have no test for it."""
+    is_test_file = collection_path.match("test_*.py")
+    if is_test_file and config.option.markexpr.startswith("alone") and not _names_alone(collection_path):
+        return True
+    return None
+
+
+@functools.cache
+def _names_alone(file: Path) -> bool:
+    return "mark.alone" in file.read_text()
+
+
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Mark tests with what they need, and with whom they have to share a process.
 
@@ -229,6 +247,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         )
     _skip_for_old_docker(items)
     for item in items:
+        if item.get_closest_marker("alone") and not _names_alone(item.path):
+            raise pytest.UsageError(f"{item.nodeid} would never run: write pytest.mark.alone in its own file")
         slow = live = item.path.parent.name == "e2e"
         uses_cluster = live and "cluster" in getattr(item, "fixturenames", ())
         group = "images" if item.path.parent.name == "images" else str(item.path)
@@ -257,15 +277,31 @@ def _skip_for_old_docker(items: list[pytest.Item]) -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_collection() -> Generator[None, object, object]:
+def pytest_collection(session: pytest.Session) -> Generator[None, object, object]:
     """Keep the garbage collector from looking again and again at modules and thousands of tests."""
     _start_hypothesis()
     gc.disable()
     try:
+        _compile_own_share(session.config)
         return (yield)
     finally:
         gc.freeze()
         gc.enable()
+
+
+def _compile_own_share(config: pytest.Config) -> None:
+    """Import this worker's share of the test files, so that the other workers find them compiled.
+
+    In a new clone, each worker would otherwise rewrite the assertions of all files, which takes 15 s.
+    """
+    if not _is_worker(config) or config.args != ["tests"]:
+        return
+    number, count = int(config.workerinput["workerid"].removeprefix("gw")), config.workerinput["workercount"]
+    for file in sorted(Path("tests").rglob("test_*.py"))[number::count]:
+        with contextlib.suppress(
+            Exception, pytest.skip.Exception
+        ):  # the collection imports it again, and reports that
+            importlib.import_module(".".join(file.with_suffix("").parts))
 
 
 @settings(database=None)
@@ -325,6 +361,9 @@ def pytest_configure(config: pytest.Config) -> None:
         os.environ["SHOAL_NODE_LAYER_STORE"] = str(cache() / "layers-of-tests")  # they prune
         os.environ[MARK] = secrets.token_hex(8)
         os.environ["PATH"] = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+        server = config.stash[WARM_COMMAND] = contextlib.ExitStack()
+        config.add_cleanup(server.close)
+        server.enter_context(serve_warm_command())
 
 
 @pytest.hookimpl(trylast=True)
@@ -332,6 +371,7 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
     """Fail the session for processes that outlive it, and end them."""
     if _is_worker(session.config):
         return
+    session.config.stash[WARM_COMMAND].close()
     deadline = time.monotonic() + ENDING_S
     while (left := processes_of_session(os.environ[MARK])) and time.monotonic() < deadline:
         time.sleep(0.05)

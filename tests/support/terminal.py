@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from tests.support.imitations import without_imitation_warning
+from tests.support.warm_command import with_warm_shoal
 
 Type = Callable[[str], str]
 
@@ -23,7 +24,7 @@ def terminal(folder: Path) -> Iterator[Type]:
             done = subprocess.run(
                 ["bash", "-ec", commands],
                 cwd=folder,
-                env={**os.environ, "SHOAL_HOME": home, "COLUMNS": "100"},
+                env={**with_warm_shoal(os.environ), "SHOAL_HOME": home, "COLUMNS": "100"},
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,

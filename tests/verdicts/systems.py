@@ -5,6 +5,7 @@ import json
 from shoal.report.summary import summary
 from shoal.scenario.files.load import parse
 from shoal.simulator.play import play
+from tests.verdicts.outcomes import assert_every_subject_has_an_outcome
 from tests.verdicts.test_automatic_checks import (
     FETCH,
     SERVE,
@@ -82,3 +83,5 @@ def assert_verdict(text, word, said):
     result = play(parse(text)).result
     printed = "\n".join(summary(parse(text), result))
     assert (result.verdict.word, said in printed) == (word, True), printed
+    if word != "undecided":
+        assert_every_subject_has_an_outcome(parse(text), result)

@@ -10,7 +10,9 @@ from shoal.report.junit import junit
 from shoal.report.summary import summary
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.simulator.play import play
+from tests.support.choice import sampled
 from tests.verdicts.as_script import options_of, perform
+from tests.verdicts.outcomes import assert_every_subject_has_an_outcome
 
 SERVE = "nginx -g 'daemon off;'"
 SERVE_LIVE = "mkdir -p /tmp/w; echo hi >/tmp/w/index.html; httpd -f -h /tmp/w"
@@ -251,9 +253,11 @@ def test_a_scenario(name):
     assert (result.verdict.word, said in printed) == (word, True), printed
     assert ("<failure" in junit([result])) == (word == "failed")
     assert "Shoal's" not in printed
+    if word != "undecided":
+        assert_every_subject_has_an_outcome(parse(text), result)
 
 
-@pytest.mark.parametrize("name", CASES)
+@pytest.mark.parametrize("name", sampled(CASES, *[*CASES][::4], "a job", "a read that has never worked"))
 def test_a_script(name):
     text, word, said = CASES[name]
     keys = {key: value for key, value in json.loads(text).items() if key.startswith(("may_", "settle"))}

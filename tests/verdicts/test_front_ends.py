@@ -61,7 +61,7 @@ def test_many_seeds(name, tmp_path):
 
 
 @pytest.mark.parametrize("name", WAYS)
-def test_a_script_and_a_test_have_the_verdict_of_the_scenario(name, tmp_path, monkeypatch):
+def test_a_script_has_the_verdict_of_the_scenario(name, tmp_path, monkeypatch):
     way = WAYS[name]
     if way.patch:
         monkeypatch.setattr(*way.patch)
@@ -74,11 +74,23 @@ def test_a_script_and_a_test_have_the_verdict_of_the_scenario(name, tmp_path, mo
         script = "passed", ""
     except (AssertionError, shoal.Refused, shoal.Undecided) as error:
         script = "undecided" if isinstance(error, shoal.Undecided) else "failed", str(error)
+    check(way, scenario=(played.word, str(played)), script=script)
+
+
+@pytest.mark.parametrize(
+    "name",
+    sampled(WAYS, "all is checked", "refused step", "model", "crash in a node", "idle fault", "cut log"),
+)
+def test_a_test_has_the_verdict_of_the_scenario(name, tmp_path, monkeypatch):
+    way = WAYS[name]
+    if way.patch:
+        monkeypatch.setattr(*way.patch)
+    options = options_of(text := way.file(tmp_path).read_text())
     source = (
         "import pytest\nfrom tests.verdicts.as_script import perform\n"
         f"@pytest.mark.swarm(**{options})\ndef test_it(swarm): perform(swarm, {text!r})"
     )
-    check(way, scenario=(played.word, str(played)), script=script, pytest=run_pytest(tmp_path, source))
+    check(way, pytest=run_pytest(tmp_path, source))
 
 
 def test_the_end_of_a_script_raises_its_verdict(tmp_path):

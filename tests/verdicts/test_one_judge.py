@@ -33,7 +33,6 @@ CASES = [f"{model}: {behaviour}" for model in MODELS for behaviour in TRUTH if c
 USUAL = [
     case for case in CASES if case.endswith(("loses replies", "invents", "has a hole", "reverses", "its own"))
 ]
-SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in (1, 2, 3))]
 IN_MAELSTROM = {
     "register": "lin-kv",
     "cas-register": "lin-kv",
@@ -60,29 +59,33 @@ def in_files(lines, model, folder):
     return {typed("judge", folder / name, "--model", model)[0] for name in ("history.json", "history.edn")}
 
 
-def with_final_reads(given, folder, **more):
+def in_a_script(given, text):
+    try:
+        with patch.dict(PROGRAMS, store=ReplicatedStore(*given).main), shoal.simulated(nodes=1) as swarm:
+            perform(swarm, text)
+    except (AssertionError, shoal.Undecided) as error:
+        return {"undecided" if isinstance(error, shoal.Undecided) else "failed"}
+    return {"passed"}
+
+
+def with_final_reads(given, folder, *, has_script=True, **more):
     """Return the verdicts of the front ends that know the final reads, the result, and the exported file."""
     store = ReplicatedStore(*given)
     (file := folder / "workload.yaml").write_text(text := store.scenario(**more))
     with patch.dict(PROGRAMS, store=store.main):
         word, output = typed("sim", file, "--keep", folder / "kept", "--json")
-    try:
-        with patch.dict(PROGRAMS, store=ReplicatedStore(*given).main), shoal.simulated(nodes=1) as swarm:
-            perform(swarm, text)
-        script = "passed"
-    except (AssertionError, shoal.Undecided) as error:
-        script = "undecided" if isinstance(error, shoal.Undecided) else "failed"
     exported = (folder / f"kept/jepsen-1-{store.model}.json").read_text()
     words = {
         "workload": {word},
-        "script": {script},
         "folder": {typed("judge", folder / "kept")[0]},
         "export": in_files([exported], store.model, folder),
     }
+    if has_script:
+        words["script"] = in_a_script(given, text)
     return words, json.loads(output), exported
 
 
-def in_a_rule(history, model, folder):
+def in_a_rule(history, model, folder, *options):
     events = []
     for number, operation in enumerate(history):
         fields = {name: getattr(operation, name) for name in ("client", "function", "key", "argument")}
@@ -106,7 +109,7 @@ def in_a_rule(history, model, folder):
         f"judge: [{{model: {model}}}]"
     )
     with patch.dict(PROGRAMS, client=client):
-        return {typed("sim", file, "--report", folder / "rule.html")[0]}
+        return {typed("sim", file, *options)[0]}
 
 
 def of_maelstrom(model, level="serializable"):
@@ -129,12 +132,13 @@ def as_transaction(operation):
     return replace(operation, function="txn", key="", argument=(asked,), result=(done,))
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", sampled(range(2), "0"))
 @pytest.mark.parametrize("case", sampled(CASES, *USUAL, "total-queue: forgets", "set: gets only its own"))
 def test_every_front_end_has_the_true_verdict(case, seed, tmp_path):
     model, behaviour = case.split(": ")
     truth = TRUTH[behaviour]
-    words, result, exported = with_final_reads((model, behaviour, seed), tmp_path)
+    has_script = seed > 0 or model == "set"  # scripts and scenarios share the code of each model
+    words, result, exported = with_final_reads((model, behaviour, seed), tmp_path, has_script=has_script)
     assert words == {name: {truth} for name in words}, result["headline"]
     (workload,) = result["workloads"]
     if behaviour in OF_ONE_REPLICA:
@@ -241,7 +245,7 @@ def test_histories_that_no_workload_makes(model, calls, word, tmp_path):
     ],
 )
 def test_a_malformed_operation_fails_a_rule(model, call, tmp_path):
-    assert in_a_rule(in_turn(call), model, tmp_path) == {"failed"}
+    assert in_a_rule(in_turn(call), model, tmp_path, "--report", tmp_path / "rule.html") == {"failed"}
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,6 @@ from shoal.scenario.results.outcomes import Claim, merge_outcomes, verdict_of
 from shoal.simulator.play import play
 from tests.verdicts.systems import run_in
 from tests.verdicts.test_automatic_checks import FETCH, KILL, NUMBER, SERVE, SET, STOP_DB, system, watch
-from tests.verdicts.variants import SYSTEMS
 
 CLAIM = Claim("no crash", "web")
 WORST_FIRST = [
@@ -54,28 +53,6 @@ def test_a_passed_run_lists_all_that_was_checked():
     )
     assert "22 checks: 22 held, 0 violated, 0 waived, 0 unchecked" in summary(scenario, result)
     assert "it was watched for 5 s after its last start" in [entry["detail"] for entry in checks]
-
-
-@pytest.mark.parametrize(("name", "text", "word"), SYSTEMS[::5], ids=[name for name, _, _ in SYSTEMS[::5]])
-def test_no_subject_lacks_an_outcome(name, text, word):
-    scenario = parse(text)
-    checks = play(scenario).result.as_json()["checks"]
-    tasks = [
-        f"{service}.{slot + 1}"
-        for service, spec in scenario.services.items()
-        for slot in range(spec.replicas)
-    ]
-    for check in ("no crash", "comes back"):
-        subjects = [entry["subject"] for entry in checks if entry["check"] == check]
-        assert sorted(subjects) == sorted([*scenario.containers, *tasks])
-    started = {entry["subject"] for entry in checks if entry["check"] == "has started"}
-    assert started == {*scenario.containers, *scenario.services}
-    with_traffic = {
-        entry["subject"].partition(",")[0] for entry in checks if entry["check"] == "works at the end"
-    }
-    assert with_traffic == {traffic.name for traffic in scenario.traffic}
-    assert any(entry["state"] == "violated" for entry in checks) == (word == "failed")
-    assert all(bool(entry["waived_by"]) == (entry["state"] == "waived") for entry in checks)
 
 
 def test_a_waiver_is_named_in_the_summary_and_in_json():

@@ -6,6 +6,7 @@ import sys
 import pytest
 
 import shoal
+from tests.support.choice import one_in
 from tests.support.waiting import TIMEOUT_S
 
 pytest_plugins = ["pytester"]
@@ -68,8 +69,9 @@ for use in (drop, drop_and_finish, cycle, keep):
 """
 
 
+@pytest.mark.long
 @pytest.mark.slow
-@pytest.mark.parametrize(("last_line", "code"), [("sys.kept.lost", 0), ("del sys.kept", 1)])
+@pytest.mark.parametrize(("last_line", "code"), one_in(2, [("del sys.kept", 1), ("sys.kept.lost", 0)]))
 def test_a_block_raises_for_a_dropped_result_and_the_script_can_catch_that(last_line, code):
     command = [sys.executable, "-c", LOSES + CATCHES + last_line]
     done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT_S, check=False)

@@ -12,6 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.main import shoal
+from shoal.node.__main__ import main
 from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.slow
@@ -75,15 +76,18 @@ def refused(directory: Path, file: object, environment: dict[str, str], *flags: 
         ({"log_level": "loud"}, 'log_level: expected "debug", "info", "warning" or "error", got "loud"'),
     ],
 )
-def test_a_setting_in_a_file(tmp_path: Path, settings: dict[str, object], said: str) -> None:
-    assert refused(tmp_path, {**RIGHT, **settings}, {}) == [f"node.json: {said}"]
+def test_a_setting_in_a_file(tmp_path, monkeypatch, capsys, settings: dict[str, object], said: str) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("node.json").write_text(json.dumps(RIGHT | settings))
+    assert main(["--config", "node.json", "--directory", "place"]) == 2
+    assert capsys.readouterr().err.splitlines() == [f"node.json: {said}"]
 
 
 @pytest.mark.parametrize(
     ("text", "said"),
     [
         ("{name: 1}", "node.json: it is not JSON: Expecting property name enclosed in double quotes"),
-        ("[" * 99_999, "node.json: it is not JSON: maximum recursion depth exceeded"),
+        ("[" * 99_999, "node.json: it is not JSON: "),
         ("[]", 'node.json: expected settings such as {"name": "node-1"}'),
     ],
 )

@@ -56,6 +56,7 @@ sys.exit(any(os.waitpid(child, 0)[1] for child in children))
 """
 
 
+@pytest.mark.long
 def test_forked_nodes_serve_and_call_each_other_and_imports_start_nothing() -> None:
     here, there = some_address(), some_address()
     port = free_port(here, socket.SOCK_STREAM)

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tests.support.imitations import without_imitation_warning
+from tests.support.warm_command import with_warm_shoal
 
 BEFORE = """
 on() { docker -H "unix://$(shoal_socket "$1")" "${@:2}"; }
@@ -31,6 +32,7 @@ class Terminal:
             "DOCKER_CONFIG": f"{folder}/docker",
             "DOCKER_HOST": f"unix://{folder}/home/default/node-1/docker.sock",
             "DOCKER_BUILDKIT": "0",
+            "PATH": with_warm_shoal(os.environ)["PATH"],
             **variables,
         }
 

@@ -88,6 +88,7 @@ def test_an_archive_with_only_a_signature_is_refused(tmp_path):
         load(tmp_path, index_of((SIGNATURE, NAMED)))
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_a_pull_passes_over_signatures(sh):
     def with_signature(asked):

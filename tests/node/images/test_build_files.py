@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 BUILD = "docker build -q -t built . &>../log || { cat ../log; false; }"
 
 

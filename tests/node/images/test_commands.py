@@ -11,7 +11,7 @@ from tests.node.images.making import archive, busybox, entry, image
 from tests.node.images.terminal import Terminal
 from tests.support.session import need_command
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 
 def test_an_image_takes_the_place_of_the_built_in_one(sh: Terminal) -> None:

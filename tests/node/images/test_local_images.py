@@ -57,6 +57,7 @@ def play(user, place):
     return run
 
 
+@pytest.mark.long
 def test_an_image_is_copied_once_and_again_after_a_change(user, play):
     def run(host, word):
         return play(
@@ -108,6 +109,7 @@ def test_a_missing_image_is_no_failure(play, place, keys):
     assert "load it in your Docker or Podman engine" in said
 
 
+@pytest.mark.long
 def test_the_option_leaves_the_engine_alone(user, play):
     user(making("private:1", "one"))
     containers = {"app": {"on": "node-1", "image": "private:1", **SLEEP}}

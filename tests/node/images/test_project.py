@@ -13,14 +13,13 @@ from tests.node.images.originals import PROJECT
 from tests.node.images.terminal import Terminal
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(600)]
 
 
 def page(laptop: Terminal) -> str:
     return laptop("curl -s -m 10 localhost:8080 || true")
 
 
-@pytest.mark.long
 def test_compose_up_on_one_host(laptop: Terminal) -> None:
     try:
         assert "Successfully installed" in laptop("docker compose up --build --wait", PROJECT)
@@ -34,7 +33,6 @@ def test_compose_up_on_one_host(laptop: Terminal) -> None:
         laptop("docker compose down -v -t 0", PROJECT)
 
 
-@pytest.mark.long
 def test_three_hosts_survive_a_partition_and_a_lost_host(laptop: Terminal, tmp_path: Path) -> None:
     shutil.copytree(PROJECT, project := tmp_path / "project")
     text = (
@@ -57,7 +55,6 @@ def test_three_hosts_survive_a_partition_and_a_lost_host(laptop: Terminal, tmp_p
         laptop(f"for n in 1 2 3; do on node-$n compose {files} down -v -t 0; done", project)
 
 
-@pytest.mark.long
 def test_a_scenario_plays_against_the_project(laptop: Terminal) -> None:
     said = laptop(f"shoal play {PROJECT}/lost-host.yaml --name default --report report.html")
     assert re.search("client -> proxy.* got HTTP 503", said)
@@ -68,7 +65,6 @@ def test_a_scenario_plays_against_the_project(laptop: Terminal) -> None:
     )
 
 
-@pytest.mark.long
 def test_a_scenario_waits_for_jobs_and_knows_replicas(sh: Terminal, tmp_path: Path) -> None:
     (tmp_path / "compose.yaml").write_text("""
         volumes: {data: {name: precious}}
@@ -131,7 +127,6 @@ def played(sh: Terminal, folder: Path, services: str, more: str = "", shoal: str
     return sh(f"{shoal} play s.yaml --name default", folder)
 
 
-@pytest.mark.long
 def test_services_use_the_images_names_and_networks_of_others(sh: Terminal, tmp_path: Path) -> None:
     (tmp_path / "Dockerfile").write_text('FROM alpine:built-in\nCMD ["sleep", "99"]')
     services = """
@@ -145,7 +140,6 @@ def test_services_use_the_images_names_and_networks_of_others(sh: Terminal, tmp_
     assert "Building db on node-1\nBuilding db on node-2\nStarting db on node-1\n" in said
 
 
-@pytest.mark.long
 def test_a_build_that_fails_shows_its_output(sh: Terminal, tmp_path: Path) -> None:
     (tmp_path / "Dockerfile").write_text("FROM base\nRUN echo lacks $((6 * 7)) >&2; false")
     said = played(sh, tmp_path, "{web: {build: .}}")
@@ -154,14 +148,12 @@ def test_a_build_that_fails_shows_its_output(sh: Terminal, tmp_path: Path) -> No
     assert "\x1b" not in said
 
 
-@pytest.mark.long
 def test_a_service_that_always_ends_is_given_up(sh: Terminal, tmp_path: Path) -> None:
     db = "image: base, restart: always, command: [sh, -c, 'echo NO PASSWORD; exit 3']"
     said = played(sh, tmp_path, f"{{db: {{{db}, healthcheck: {{test: 'true'}}}}}}")
     assert re.search(r"Waiting for db.*NO PASSWORD.*has ended \d+ times with exit code 3", said, re.DOTALL)
 
 
-@pytest.mark.long
 def test_a_service_without_restart_does_not_come_back(sh: Terminal, tmp_path: Path) -> None:
     services = """
       db: {image: "alpine:built-in", command: [sleep, "99"]}
@@ -175,7 +167,6 @@ def test_a_service_without_restart_does_not_come_back(sh: Terminal, tmp_path: Pa
     assert "has recovered" not in said
 
 
-@pytest.mark.long
 def test_a_service_that_may_not_ping_counts_as_recovered(sh: Terminal, tmp_path: Path) -> None:
     services = '{db: {image: base, command: [sleep, "99"], user: app, cap_drop: [ALL]}}'
     step = "{at: 0s, do: pause, container: db, for: 10ms}"
@@ -191,7 +182,6 @@ def test_no_file_of_the_project_runs_as_a_part_of_shoal(sh: Terminal, tmp_path: 
     assert not (tmp_path / "has-run").exists()
 
 
-@pytest.mark.long
 def test_a_placement_is_obeyed_and_each_fault_says_what_it_touched(sh: Terminal, tmp_path: Path) -> None:
     deploy = "{placement: {constraints: [node.hostname!=node-1]}, restart_policy: {delay: 1s}}"
     services = f"{{w: {{image: 'alpine:built-in', command: [sleep, '99'], deploy: {deploy}}}}}"
@@ -211,7 +201,6 @@ timeline:
     assert "touched 1 container; real programs keep what they wrote and did not sync" in said
 
 
-@pytest.mark.long
 def test_a_wrong_clock_for_a_real_program_is_no_pass(sh: Terminal, tmp_path: Path) -> None:
     (tmp_path / "s.yaml").write_text(
         "title: t\nnodes: 2\ncontainers: {db: {on: node-2, command: [sleep, '99']}}\n"

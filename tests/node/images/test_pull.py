@@ -15,6 +15,7 @@ from tests.node.images.terminal import Terminal
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("compression", ["gzip", "zstd"])
 def test_a_container_sees_the_layers_one_upon_the_other(
     sh: Terminal, registry: str, compression: str
@@ -82,6 +83,7 @@ def test_hosts_share_layers_but_not_names(sh: Terminal, registry: str) -> None:
     assert not list(sh.layers.glob("*/*/files/shared"))
 
 
+@pytest.mark.long
 def test_layers_outlive_a_cluster_until_they_are_pruned(sh: Terminal, registry: str) -> None:
     name = publish(image([archive(entry("lasting", bytes(3_000_000), uid=999))]), f"{registry}/lasting")
     sh(f"""docker system prune -f; shoal up -d --name brief --hosts 1 --no-swarm --no-broker
@@ -98,6 +100,7 @@ def test_each_host_of_a_service_pulls_the_same_image(sh: Terminal, registry: str
     assert "@sha256:" in sh("docker service ps --no-trunc served; docker service rm served")
 
 
+@pytest.mark.long
 def test_credentials_come_from_docker_login_and_stay_there(sh: Terminal, tmp_path: Path) -> None:
     with real_registry(tmp_path, has_password=True) as address:
         name = publish(image([busybox()]), f"{address}/private", f"--dest-creds={USER}:{PASSWORD}")

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
+
 from shoal.node.model.network import EndpointSpec
 from shoal.simulator.world import World
 from tests.shoal.simulator.play import overlay, play, start
@@ -12,6 +14,7 @@ NODES = ("node-1", "node-2", "node-3")
 EACH = 60
 
 
+@pytest.mark.long
 def test_endpoints_that_are_made_at_one_moment_do_not_wait_for_each_other() -> None:
     async def scenario(world: World) -> None:
         await overlay(world, "app")

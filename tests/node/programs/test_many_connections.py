@@ -41,6 +41,7 @@ async def serve(sandbox: Sandbox) -> None:
     listener.close()
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_thousands_of_connections_leave_nothing_behind() -> None:
     async def scenario(world: World) -> None:

@@ -68,6 +68,7 @@ def test_a_client_with_too_many_open_connections_leaves_room_for_others(monkeypa
     assert task_after(balancer, "S", 25, now=900.0), "expired connections make room"
 
 
+@pytest.mark.long
 def test_a_client_that_has_used_every_ephemeral_port_leaves_ports_for_others() -> None:
     balancer, _ = table("10.0.1.5")
     question = packet(UDP(dport=80))

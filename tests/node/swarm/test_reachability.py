@@ -162,6 +162,7 @@ def test_silence_without_a_fault_counts_only_where_no_lease_can_be_seen(
     play(scenario)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("few", [1, 15])
 def test_every_host_of_a_larger_swarm_notices_within_20_seconds(few: int) -> None:

@@ -20,6 +20,7 @@ from shoal.masking.known import known_secrets
 from shoal.scenario.files.load import load, with_relative_folders
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.plan.layout import scenario_for_compose_project
+from tests.support.choice import one_in
 
 pytestmark = pytest.mark.slow
 
@@ -34,14 +35,21 @@ def write(folder: Path, names: str, env: str = "") -> None:
 
 @pytest.mark.parametrize(
     ("names", "env", "start"),
-    [
-        ("compose.yaml compose.yml compose.override.yaml compose.override.yml", "TAG=1", "."),
-        ("docker-compose.yaml docker-compose.yml compose.override.yaml", "TAG=1", "sub"),
-        ("compose.yaml compose.override.yaml b.yml", 'B=b\nexport COMPOSE_FILE="${B}.yml:compose.yaml"', "."),
-        ("a.yml b.yml", "COMPOSE_FILE=a.yml,b.yml\nCOMPOSE_PATH_SEPARATOR=,", "."),
-        ("sub/a.yml", "COMPOSE_FILE=sub/a.yml\nTAG=2", "."),
-        ("compose.yaml", "# COMPOSE_FILE=a.yml", "."),
-    ],
+    one_in(
+        2,
+        [
+            ("compose.yaml compose.yml compose.override.yaml compose.override.yml", "TAG=1", "."),
+            ("docker-compose.yaml docker-compose.yml compose.override.yaml", "TAG=1", "sub"),
+            (
+                "compose.yaml compose.override.yaml b.yml",
+                'B=b\nexport COMPOSE_FILE="${B}.yml:compose.yaml"',
+                ".",
+            ),
+            ("a.yml b.yml", "COMPOSE_FILE=a.yml,b.yml\nCOMPOSE_PATH_SEPARATOR=,", "."),
+            ("sub/a.yml", "COMPOSE_FILE=sub/a.yml\nTAG=2", "."),
+            ("compose.yaml", "# COMPOSE_FILE=a.yml", "."),
+        ],
+    ),
 )
 def test_the_project_is_the_one_that_compose_finds(tmp_path: Path, names: str, env: str, start: str) -> None:
     write(tmp_path, names, env)
@@ -51,12 +59,15 @@ def test_the_project_is_the_one_that_compose_finds(tmp_path: Path, names: str, e
 
 @pytest.mark.parametrize(
     ("start", "env"),
-    [
-        ("base/sub", ""),
-        ("base/sub", "COMPOSE_PROJECT_NAME=other"),
-        ("staging", "COMPOSE_FILE=../base/compose.yaml"),
-        ("staging", "COMPOSE_FILE=../base/b.yml:../base/compose.yaml"),
-    ],
+    one_in(
+        4,
+        [
+            ("base/sub", ""),
+            ("base/sub", "COMPOSE_PROJECT_NAME=other"),
+            ("staging", "COMPOSE_FILE=../base/compose.yaml"),
+            ("staging", "COMPOSE_FILE=../base/b.yml:../base/compose.yaml"),
+        ],
+    ),
 )
 def test_try_and_its_saved_scenario_take_the_env_file_that_compose_takes(tmp_path, monkeypatch, start, env):
     for name in ("base", "staging"):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -12,8 +11,9 @@ from shoal.course.load import find
 from shoal.course.students import derive_student_seed
 from shoal.course.submissions import write_files
 from shoal.course.verify import solution_files, wrong_answers
+from tests.support.warm_command import warm_shoal
 
-GRADE = (sys.executable, "-m", "shoal", "grade")
+GRADE = (warm_shoal(), "grade")
 
 
 def answer(lab: str, student: str, mistake: str = "") -> dict[str, bytes]:

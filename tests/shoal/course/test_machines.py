@@ -29,6 +29,7 @@ def test_a_machine_that_dies_loses_no_grade(tmp_path: Path) -> None:
     assert contents(tmp_path / "grades") == contents(tmp_path / "here")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("scheme", "error"), [("tcp", "needs --insecure"), ("tls", "has no certificates")])
 def test_a_scheduler_needs_certificates(scheme: str, error: str) -> None:
     refused = subprocess.run([*SIM, "--on", f"{scheme}://127.0.0.1:1"], capture_output=True, text=True)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import subprocess
-import sys
 import xml.etree.ElementTree as ElementTree
 from pathlib import Path
 
@@ -19,6 +18,7 @@ from shoal.course.workplace import StudentLabFolder
 from shoal.scenario.invariants.partitions import PartitionBlocksFramesInvariant
 from tests.shoal.course.handing_in import grade as grade_class
 from tests.shoal.course.handing_in import hand_in
+from tests.support.warm_command import warm_shoal
 
 pytestmark = pytest.mark.slow
 
@@ -133,7 +133,7 @@ def shoal_in(folder: Path, lab: LabFile, *words: str) -> subprocess.CompletedPro
     if not (folder / "own").exists():
         write_files({"lab.yaml": lab.text.encode()}, folder / "own")
         hand_in(folder, {"ada": {"main.py": ALWAYS_N1, "student.yaml": student}})
-    command = [sys.executable, "-m", "shoal", *words]
+    command = [warm_shoal(), *words]
     return subprocess.run(command, cwd=folder / "class" / "ada", capture_output=True, text=True)
 
 

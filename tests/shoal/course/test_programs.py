@@ -14,7 +14,7 @@ from shoal.course.program_checks import StudentProgramChecker
 from shoal.course.student_program import jail_limits, prepare_program_invocation
 from shoal.course.submissions import write_files
 from shoal.course.verify import solution_files, verify, wrong_answers
-from tests.support.choice import sampled
+from tests.support.choice import one_in, sampled
 
 pytestmark = pytest.mark.slow
 
@@ -97,7 +97,7 @@ def test_a_right_answer_in_javascript_gets_full_points(lab: str, file: str, node
     assert lost_by(lab, "main.js", (RIGHT / file).read_text()) == ""
 
 
-@pytest.mark.parametrize("folder", built_in_labs()[8:18], ids=lambda folder: folder.name)
+@pytest.mark.parametrize("folder", one_in(4, built_in_labs()[8:18]), ids=lambda folder: folder.name)
 def test_no_victim_key_or_value_is_the_same_for_all_seeds(folder: Path) -> None:
     def constants(seed: int) -> set[str]:
         found = set()

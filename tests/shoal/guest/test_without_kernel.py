@@ -67,6 +67,7 @@ def test_a_new_pin_gives_a_new_kernel(monkeypatch):
     assert build.kernel_cache_entry(source.KernelSource()) != before
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_a_misspelled_image_is_named_before_a_kernel_is_built(crun):
     with tempfile.TemporaryDirectory(prefix="shoal-") as name:

@@ -30,6 +30,7 @@ def test_only_an_absolute_path_counts(value, monkeypatch):
     assert xdg.runtime_directory() == Path(f"/run/user/{os.geteuid()}")
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_layers_stay_where_an_earlier_release_has_put_them(tmp_path, monkeypatch):
     def layers():

@@ -36,10 +36,12 @@ def test_the_command_raises_it():
     assert limit_after("import sys; sys.argv[1:] = ['--version']; import shoal.__main__") == RAISED
 
 
+@pytest.mark.long
 def test_the_python_interface_raises_it():
     assert limit_after("from shoal import simulated") == RAISED
 
 
+@pytest.mark.long
 def test_a_low_hard_limit_is_no_error():
     assert limit_after("from shoal import simulated", option="") == LOW
 
@@ -51,6 +53,7 @@ def test_the_pytest_plugin_raises_it_only_when_it_is_used(tmp_path, fixtures, li
     assert limit_after("import pytest; assert not pytest.main([])", cwd=tmp_path) == limit
 
 
+@pytest.mark.long
 def test_a_container_gets_a_high_limit_as_in_docker(docker_cli, namespaces, tmp_path):
     """The launcher is not the command here, so it is the node that raises the limit."""
     start = "from shoal.cluster import layout, lifecycle as l; l.start(layout.ClusterOptions(nodes=1), print)"

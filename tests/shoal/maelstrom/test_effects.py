@@ -10,6 +10,7 @@ from shoal.maelstrom.adversary import Adversary
 from shoal.maelstrom.faults import KINDS, FaultStepGenerator
 from tests.shoal.maelstrom.runs import run
 from tests.shoal.maelstrom.test_command import typed
+from tests.support.choice import sampled
 
 pytestmark = pytest.mark.slow
 
@@ -56,7 +57,10 @@ def test_a_lull_does_not_hide_that_the_other_faults_touched_nothing():
     assert "no fault of --nemesis touched" in str(run("echo", "echo.py", "loss", "lull").verdict)
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize(
+    "kind",
+    sampled(KINDS, "hold", "retry", "partition-point", "one-way", "late-copy", "loss", "lull", "crash-point"),
+)
 def test_each_kind_of_fault_is_counted(kind):
     assert "of which 0 " not in run("broadcast", "gossip.py", kind).figures["faults"]
 

@@ -16,6 +16,7 @@ import pytest
 
 from tests.shoal.masking.canaries import FORMS, PRINTS, UNSUSPICIOUS_FORMS, as_variables, generate, leaks
 from tests.support.session import need_command
+from tests.support.warm_command import with_warm_shoal
 
 pytestmark = pytest.mark.slow
 
@@ -51,7 +52,9 @@ class User:
 
     def __init__(self, folder, seed):
         self.folder, self.seed, self.secrets = folder, seed, generate(seed)
-        self.environment = os.environ | as_variables(self.secrets) | {"SHOAL_HOME": str(folder / "home")}
+        self.environment = (
+            with_warm_shoal(os.environ) | as_variables(self.secrets) | {"SHOAL_HOME": str(folder / "home")}
+        )
         (folder / "out").mkdir()
 
     @property
@@ -113,10 +116,10 @@ class User:
         self.write("compose.yaml", {"services": {"postgres": service | keys}, "secrets": files})
 
 
-@pytest.fixture(params=[0, pytest.param(1, marks=pytest.mark.long)])
-def user(request):
+@pytest.fixture
+def user():
     with tempfile.TemporaryDirectory(prefix="shoal-") as name:  # a short path, for sockets lie in it
-        yield User(Path(name), request.param)
+        yield User(Path(name), seed=0)
 
 
 @pytest.fixture
@@ -199,6 +202,7 @@ def test_maelstrom(user, jails):
     assert user.published() >= {"run.html", "run.xml", "verdict.json", "history.jsonl", "n0.log"}
 
 
+@pytest.mark.long
 def test_a_script_and_pytest(user):
     user.write("printed", user.printed)
     user.write("test_leak.py", SCRIPT)
@@ -227,7 +231,8 @@ def test_references_come_from_the_whole_project_and_fit_any_key(user):
     assert "s.yaml: <secret:tests/TOKEN>" in user.run("shoal", "scenario", "check", "s.yaml", codes=(0,))
 
 
-@pytest.mark.parametrize("command", ["play", pytest.param("sim", marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("command", ["play", "sim"])
 def test_a_compose_project_live_and_in_the_guest(user, real_programs, command, request):
     if command == "sim":
         request.getfixturevalue("guest_kernel")

@@ -13,6 +13,7 @@ from shoal.scenario.results.result import Result
 from shoal.trial.result import TryCommandResult
 from tests.promises import baseline
 from tests.shoal.masking.canaries import FORMS, PRINTS, UNSUSPICIOUS_FORMS, as_variables, generate, leaks
+from tests.support.choice import one_in
 
 
 def knowing(variables, source=Source.PASSED_IN):
@@ -22,7 +23,7 @@ def knowing(variables, source=Source.PASSED_IN):
 
 
 @pytest.mark.parametrize("source", Source)
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", one_in(5, range(5)))
 def test_generated_secrets_are_masked_whole_encoded_and_cut(seed, source):
     secrets = generate(seed, FORMS if source is Source.AMBIENT else FORMS | UNSUSPICIOUS_FORMS)
     known, rng = knowing(as_variables(secrets), source), random.Random(seed)

@@ -21,6 +21,7 @@ def play(seed):
     if seed == 1:
         wait_for("closing")
         if sys.argv[1] == "interrupt":
+            time.sleep(0.5)  # Python misses a signal that comes just before it blocks on a lock
             os.kill(os.getppid(), signal.SIGINT)
             wait_for("never")
 

@@ -10,6 +10,7 @@ import pytest
 from shoal.scenario.files.load import load
 from shoal.scenario.results.result import Result
 from shoal.simulator.play import play
+from tests.support.choice import sampled
 
 FOLDER = Path(__file__).parents[3] / "examples"
 EXAMPLES = sorted(FOLDER.glob("*.yaml"))
@@ -24,7 +25,11 @@ def test_there_are_examples() -> None:
     assert len(EXAMPLES) >= 8
 
 
-@pytest.mark.parametrize("file", EXAMPLES, ids=lambda file: file.stem)
+@pytest.mark.parametrize(
+    "file",
+    sampled(EXAMPLES, "name-server-silent", "drain", "clock-skew", "partition", "node-crash"),
+    ids=lambda file: file.stem,
+)
 def test_an_example_plays_as_it_says(file: Path) -> None:
     result = play(load(file)).result
     assert result.passed, why(result)

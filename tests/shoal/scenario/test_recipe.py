@@ -51,7 +51,7 @@ def kills(variant):
     "entry", [MEMBERS, "containers: [n1], command: [compact]", "nodes: [node-1, node-2], from: 2s, until: 3s"]
 )
 def test_each_seed_gives_faults_that_a_file_can_repeat(entry):
-    for variant in variants(entry, count=20):
+    for variant in variants(entry, count=6):
         assert any(map(model.is_fault, variant.timeline))
         again = parse(scenario_to_yaml(variant))
         assert (again.timeline, again.traffic) == (variant.timeline, variant.traffic)

@@ -3,10 +3,11 @@
 import json
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import yaml
+
+from tests.support.warm_command import warm_shoal
 
 CLIENT = {"from": "db", "clients": 1, "client": ["python", "client.py"]}
 SET = {**CLIENT, "model": "set", "add": "add {value}", "read": "read"}
@@ -39,9 +40,7 @@ def scenario_file(folder, *weaknesses, **keys):
 
 
 def shoal(*words):
-    return subprocess.run(
-        [sys.executable, "-m", "shoal", *map(str, words)], capture_output=True, text=True, check=False
-    )
+    return subprocess.run([warm_shoal(), *map(str, words)], capture_output=True, text=True, check=False)
 
 
 def as_json(*words):

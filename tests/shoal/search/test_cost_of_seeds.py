@@ -6,6 +6,7 @@ import re
 import pytest
 
 from tests.shoal.search.searches import REGISTER, SET, as_json, scenario_file, server, shoal
+from tests.support.choice import one_in
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]
 LONG_CHAOS = [{"containers": ["db"], "until": "1m", "without": ["pause"]}]
@@ -52,11 +53,12 @@ def test_default_rate_is_low_and_has_concurrent_operations(tmp_path):
     assert sum(later["began"] <= earlier["ended"] for earlier, later in itertools.pairwise(operations)) > 3
 
 
+@pytest.mark.long
 def test_named_rate_is_kept(tmp_path):
     assert len(operations_of(tmp_path, every="50ms")) == pytest.approx(320, abs=4)
 
 
-@pytest.mark.parametrize(("start_s", "waits"), [(0, [2, 2, 3, 4]), (5.4, [2, 7.4])])
+@pytest.mark.parametrize(("start_s", "waits"), one_in(2, [(5.4, [2, 7.4]), (0, [2, 2, 3, 4])]))
 def test_restarted_client_gets_only_the_time_that_its_start_needs(tmp_path, start_s, waits):
     program = f"""
 import os, sys, time

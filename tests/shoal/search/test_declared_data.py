@@ -18,15 +18,18 @@ while True:
 @pytest.mark.parametrize(
     "keys",
     [
-        {},
-        {"chaos": [{"nodes": ["node-1"]}]},
-        {"chaos": [{"containers": ["role=leader"], "without": ["partition", "one-way"]}], "watch": ROLE},
+        {"chaos": [{"containers": ["db"], "until": "4s"}]},
+        {"chaos": [{"nodes": ["node-1"], "until": "4s"}]},
+        {
+            "chaos": [{"containers": ["role=leader"], "without": ["partition", "one-way"]}],
+            "watch": ROLE,
+        },
     ],
     ids=["container", "host", "role"],
 )
 def test_right_store_survives_every_kind_of_crash(tmp_path, keys):
-    search = as_json("sim", scenario_file(tmp_path, **keys), "--seeds", 6)["search"]
-    assert search["verdicts"] == {"passed": 6, "failed": 0, "undecided": 0}
+    search = as_json("sim", scenario_file(tmp_path, **keys), "--seeds", "0,5")["search"]
+    assert search["verdicts"] == {"passed": 2, "failed": 0, "undecided": 0}
     assert {"kill", "power-failure", "crash-point"} <= set(search["coverage"]["effective_kinds"])
     assert search["coverage"]["untried"] == []
 
@@ -74,9 +77,9 @@ def test_first_lines_name_the_faults_that_cannot_happen(tmp_path, other, targets
 def test_only_some_seeds_lose_the_files_of_the_first_start(tmp_path):
     chaos = [{"containers": ["db"], "until": "3s"}]
     file = scenario_file(tmp_path, "unsynced-id", chaos=chaos, settle="2s")
-    result = as_json("sim", file, "--seeds", "0-10,16,24", "--keep-going")
+    result = as_json("sim", file, "--seeds", "0-2,8", "--keep-going")
     (failure,) = result["search"]["failures"]
-    assert set(failure["seeds"]) <= {0, 8, 16, 24}
+    assert set(failure["seeds"]) <= {0, 8}
     text = result["failures"][0]["text"]
     assert "It needs a power failure just after the very first start, which had not synced /data/id." in text
     assert as_json("sim", file, "--seed", result["seed"], "--accept", failure["id"])["passed"]

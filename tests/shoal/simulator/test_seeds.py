@@ -66,6 +66,7 @@ if __name__ == "__main__":
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("parent", ["alone", "threads"])
 def test_a_worker_has_its_own_fork_server_and_removes_it(parent: str, tmp_path: Path) -> None:
     (tmp_path / "script.py").write_text(SCRIPT)

@@ -87,6 +87,7 @@ def test_to_record_a_run_does_not_change_it(name: str) -> None:
     assert (recorded.story, recorded.samples, recorded.steps) == (plain.story, plain.samples, plain.steps)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "step", "at"), [("partition", 2, 12), ("partition", 2, 4), ("node-crash", 1, 2)]
 )

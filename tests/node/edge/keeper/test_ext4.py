@@ -14,6 +14,7 @@ import pytest
 from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.edge.keeper.disk import folder, power_failure, status
 from tests.node.edge.keeper.test_undo_log import Disk, Killed, Model, Power, call, look
+from tests.support.choice import one_in
 
 OLD = "create a, write a old, sync a"
 KNOWN = {
@@ -91,7 +92,7 @@ def outcomes(script: str, model: DiskModel, top: Path, monkeypatch) -> set[tuple
     return found
 
 
-@pytest.mark.parametrize("name", KNOWN)
+@pytest.mark.parametrize("name", one_in(3, KNOWN))
 def test_ext4_has_its_outcomes_and_all_others_are_marked(tmp_path: Path, monkeypatch, name: str) -> None:
     script, possible = KNOWN[name]
     assert outcomes(script, "ext4", tmp_path, monkeypatch) == {(files, False) for files in possible}

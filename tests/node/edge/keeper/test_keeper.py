@@ -78,6 +78,7 @@ def test_an_ordinary_user_without_further_ids_gets_networks(
     assert "left: ['keeper.log']" in said
 
 
+@pytest.mark.long
 def test_crun_makes_the_namespaces_where_only_it_may(tmp_path: Path, namespaces: None, crun: str) -> None:
     said = attempt(tmp_path, *on("ubuntu-24.04"))
     assert "made: 2 5" in said

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.choice import one_in
 from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.slow
@@ -69,8 +70,9 @@ def test_a_script_imports_the_installed_shoal_and_its_own_neighbour(clone):
     assert python(clone, "mine.py") == python(clone, "-c", SCRIPT) == "installed\n"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
-    ("folder", "typed_in"), [(".", "."), ("mine/tests", "."), ("examples/a", "examples/a")]
+    ("folder", "typed_in"), one_in(3, [(".", "."), ("mine/tests", "."), ("examples/a", "examples/a")])
 )
 def test_pytest_runs_only_the_users_test_with_its_usual_settings(clone, folder, typed_in):
     (clone / folder).mkdir(parents=True, exist_ok=True)

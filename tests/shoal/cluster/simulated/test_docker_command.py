@@ -45,6 +45,7 @@ def test_time_passes_only_while_somebody_waits(type_in: Type) -> None:
     assert type_in(now).startswith("2026-01-01T00:03:1")
 
 
+@pytest.mark.long
 def test_streams_work_for_several_clients_at_a_time(type_in: Type) -> None:
     said = type_in("""
         docker run -d --name box alpine sh -c 'sleep 1; echo one; nc -l -p 7; echo three' >/dev/null
@@ -56,6 +57,7 @@ def test_streams_work_for_several_clients_at_a_time(type_in: Type) -> None:
     assert said == "1000000\ncode 3\none\ntwo\nthree\n"
 
 
+@pytest.mark.long
 def test_the_docker_command_can_wait_for_a_service(type_in: Type) -> None:
     slow = "--health-cmd true --health-interval 3s --update-monitor 1s"
     assert "converged" in type_in(f"docker service create --name web --replicas 2 {slow} nginx")

@@ -12,10 +12,11 @@ from click.testing import CliRunner
 from shoal.cli.main import shoal
 from shoal.scenario.incidents.incident import HERE, Incident, incident, names
 from shoal.simulator.play import play
+from tests.support.choice import sampled
 
 
 @pytest.mark.parametrize("name", names())
-@pytest.mark.parametrize("seed", [0, 1])
+@pytest.mark.parametrize("seed", sampled(range(2), "0"))
 def test_as_it_was_it_fails_for_the_reason_on_its_page(name: str, seed: int) -> None:
     found = incident(name)
     result = play(found.faulty, seed).result
@@ -24,7 +25,7 @@ def test_as_it_was_it_fails_for_the_reason_on_its_page(name: str, seed: int) -> 
 
 
 @pytest.mark.parametrize("name", names())
-@pytest.mark.parametrize("seed", [0, 1])
+@pytest.mark.parametrize("seed", sampled(range(2), "0"))
 def test_fixed_it_passes(name: str, seed: int) -> None:
     found = incident(name)
     result = play(found.fixed, seed).result

@@ -138,6 +138,7 @@ with shoal.simulated(nodes=1) as swarm:
 """
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_a_program_writes_no_bytecode_where_address_randomization_must_stay_on(jails: None) -> None:
     """Docker's default seccomp profile is such a place."""

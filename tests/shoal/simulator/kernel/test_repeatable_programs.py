@@ -114,6 +114,7 @@ print(hash(tuple(id(part) for thing in things for part in thing[1:])))
 """
 
 
+@pytest.mark.long
 def test_the_files_of_earlier_worlds_move_no_addresses() -> None:
     end_fork_servers()  # a new one has a new disk
     printed = set()

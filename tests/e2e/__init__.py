@@ -1,0 +1,1 @@
+"""Tests of live clusters. As a package, they can end their shared cluster before other tests begin."""
