@@ -159,7 +159,7 @@ def test_neighbour_discovery_is_shown_as_arp_is(swarm: Cluster) -> None:
     assert "answers neighbour discovery for fd00:6::77" in lost.arp_error
 
 
-@pytest.mark.parametrize("count", [len(ROUTES), pytest.param(500, marks=pytest.mark.long)])
+@pytest.mark.parametrize("count", [len(ROUTES), 200])
 def test_each_path_is_the_known_one_and_has_no_foreign_packet(swarm: Cluster, count: int) -> None:
     service = sender_in(swarm, "c-app", "node-1").engine.request_json("GET", "/services/shop")
     (shop,) = re.findall(r"10\.30\.0\.\d+", str(service["Endpoint"]))

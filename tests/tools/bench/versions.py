@@ -13,13 +13,14 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from shoal.machine.xdg import cache_home
 from tests.tools.bench import cpu
 from tests.tools.bench.figures import Figures, Ways
 
 RELEASE_VERSION, RELEASE_COMMIT = "0.7.0", "aa1a7e42"
 PACKAGES = "shoal", "node", "kvstore"
 HERE = Path(__file__).resolve().parent
-CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "shoal-bench"
+CACHE = cache_home() / "shoal-bench"
 
 
 def run(*command: str | Path, **options: object) -> str:
