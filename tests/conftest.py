@@ -26,6 +26,7 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
         # To name a test in tests/node/agent, pytest tries to import node.agent: a second copy of our code.
         sys.modules["node"] = sys.modules["kvstore"] = None
         pluginmanager.import_plugin("tests.support.fixtures")
+        pluginmanager.import_plugin("tests.support.collection")
         pluginmanager.import_plugin("tests.support.session")
 
 

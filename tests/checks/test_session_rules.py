@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-from tests.support import session as rules
 from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.slow
@@ -59,7 +57,9 @@ pytest.skip("no moon", allow_module_level=True)
 
 def run(folder: Path, tests: str, **environment: str) -> subprocess.CompletedProcess[str]:
     """A session of its own, under the rules, over one file."""
-    shutil.copy(rules.__file__, folder / "conftest.py")
+    (folder / "conftest.py").write_text(
+        "pytest_plugins = ['tests.support.collection', 'tests.support.session']"
+    )
     (folder / "test_sample.py").write_text(tests)
     (folder / "pytest.ini").write_text(f"[pytest]\npythonpath = {Path(__file__).parents[2]}\n")
     inherited = {name: value for name, value in os.environ.items() if name != "SHOAL_NO_SKIPS"}

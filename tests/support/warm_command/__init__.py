@@ -42,7 +42,10 @@ def serve_warm_command() -> Iterator[None]:
         (folder / "shoal").write_text(f'#!/bin/sh\nexec {client} "$@"\n')
         (folder / "shoal").chmod(0o700)
         command = [sys.executable, str(HERE / "server.py"), str(listener.fileno())]
-        with subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=[listener.fileno()]):
+        with subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=[listener.fileno()]) as server:
             listener.close()
             os.environ[VARIABLE] = str(folder / "shoal")
-            yield
+            try:
+                yield
+            finally:
+                server.communicate(b"end")  # closing would not do: forks of this process have the pipe, too

@@ -1,4 +1,4 @@
-"""Forks a process for each command of client.py, until its input ends: server.py LISTENING-DESCRIPTOR"""
+"""Forks a process for each command of client.py: server.py LISTENING-DESCRIPTOR. Any input ends it."""
 
 import contextlib
 import functools
