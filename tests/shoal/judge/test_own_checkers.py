@@ -287,3 +287,10 @@ def test_a_mistake_that_was_found_stays_one_if_explaining_it_takes_too_long():
     assert not whole.has_linearization()
     for steps_max in whole.steps, 10 * whole.steps:
         assert linearizable(operations, Log(), steps_max=steps_max).findings
+
+
+@pytest.mark.parametrize(("shown", "is_right"), [(2, True), (3, True), (4, False)])
+def test_a_read_of_a_counter_is_a_sum_of_some_adds(shown, is_right):
+    adds = [Operation(f"c{amount}", "add", "", amount, None, 0, 9, Outcome.OK) for amount in (2, 3)]
+    read = Operation("reader", "read", "", None, shown, 1, 2, Outcome.OK)
+    assert bool(linearizable([*adds, read], Counter())) == is_right

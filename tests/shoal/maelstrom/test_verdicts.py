@@ -10,7 +10,7 @@ from shoal.cli.commands.maelstrom import MODELS
 from shoal.judge import Operation, Outcome
 from shoal.judge.by_model import serial_order
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
-from shoal.maelstrom.workloads.workload import Options
+from shoal.maelstrom.workloads.workload import LAST_READ, Options
 from tests.shoal.maelstrom.runs import run
 
 
@@ -132,3 +132,20 @@ def test_a_value_has_spread_after_the_last_read_that_lacks_it(seed):
         shown = [value for value, lag in enumerate(lags) if at > value + lag]
         operations.append(of_set("read", at, result=shown))
     assert workload("g-set").judge_history(operations).measures == {"spread_s": max(lags)}
+
+
+def test_a_message_that_readers_have_passed_is_lost():
+    sends = [Operation("c1", "send", "0", 7 + at, at, at, at + 0.5, Outcome.OK, "n1") for at in range(3)]
+    polls = [
+        Operation("c2", "poll", "", {"0": at}, {"0": [[at, 7 + at]]}, 4 + at, 4.5 + at, Outcome.OK, "n1")
+        for at in (0, 2)
+    ]
+    assert "1 accepted messages are never shown" in str(workload("kafka").judge_history(sends + polls))
+
+
+@pytest.mark.parametrize(("outcome", "word"), [(Outcome.UNKNOWN, "passed"), (Outcome.FAILED, "failed")])
+def test_a_set_may_show_an_unknown_add_but_no_refused_add(outcome, word):
+    confirmed = Operation("c1", "add", "", 1, None, 1, 2, Outcome.OK, "n1")
+    doubtful = Operation("c2", "add", "", 2, None, 1, 2, outcome, "n1")
+    read = Operation("c1", LAST_READ, "", None, [1, 2], 3, 4, Outcome.OK, "n1")
+    assert workload("g-set").judge_history([confirmed, doubtful, read]).word == word

@@ -217,3 +217,8 @@ def test_a_finding_shows_the_calls_around_its_fault_and_the_output_of_the_failed
     finding = judgement.confirmed[0].finding
     assert [shown.fault for shown in finding.calls] == ["", "", "", "", "lose-reply"]
     assert (finding.control_calls[-1].kind, judgement.row.output) == ("LRANGE", "two notes")
+
+
+def test_a_second_try_with_another_harm_confirms_nothing():
+    seen = repetition(FAILED, PASSED, FAILED)
+    assert judged(replace(seen, second=replace(seen.second, missing=SITE))) == "undecided"
