@@ -91,7 +91,8 @@ def test_line_5_two_bridges_are_apart_but_for_published_ports(docker_at: Docker,
         docker_at(alone, "network", "create", name)
     docker_at(alone, "run", "-d", "--name", "l5", "--network", "left", "-p", "18085:80", "nginx")
     inside = address(docker_at, alone, "l5", "left")
-    fetch = ("run", "--rm", "--network", "right", "alpine", "wget", "-T", "2", "-qO-")
+    # The shell stays, because wget would ignore the signal of timeout as process 1.
+    fetch = ("run", "--rm", "--network", "right", "alpine", "sh", "-c", 'timeout 2 wget -qO- "$0"; exit $?')
     assert docker_at(alone, *fetch, f"http://{inside}").code != 0
     gateway = str(next(IPv4Network(f"{inside}/16", strict=False).hosts()))
     assert f"Server address: {inside}:80" in docker_at(alone, *fetch, f"http://{gateway}:18085").out

@@ -48,9 +48,14 @@ async def wait_until_tests_pass(
         if not attempt.problem and (is_over or not _is_turned_away(stage, attempt)):
             return attempt
         if is_over:
-            raise ExperimentsStopped(
+            reason = (
                 f"the tests fail without a fault: {attempt.problem}. They got {span(options.start_limit_s)} "
-                f"to pass, which is {START_FACTOR} times --settle",
+                f"to pass, which is {START_FACTOR} times --settle"
+            )
+            if limitation := next(iter(stage.run.testbed.limitation_messages()), None):
+                reason += f". The project may be right, because {limitation}"
+            raise ExperimentsStopped(
+                reason,
                 attempt.output,
                 await describe_containers(stage.run),
             )
