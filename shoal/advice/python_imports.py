@@ -5,8 +5,11 @@ It searches text, because Python code also stands in shell scripts and behind `p
 
 from __future__ import annotations
 
+import functools
+import itertools
 import os
 import re
+import stat
 from collections import deque
 from collections.abc import Iterable
 from contextlib import suppress
@@ -14,7 +17,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 ENTRIES_MAX = 20_000
-"""How many files and folders are looked at."""
+"""How many entries of folders are listed."""
 FILE_BYTES_MAX = 1 << 20
 SOURCE_SUFFIXES = (".py", ".sh")
 _IMPORT = re.compile(
@@ -36,27 +39,46 @@ class Imports(NamedTuple):
 def find_imports(commands: Iterable[str], sources: Iterable[Path]) -> Imports:
     """Search the words of commands, whole folders, and single files with the modules beside them."""
     sources = list(sources)
-    names = {name for name in _imports_in("\n".join(commands)) if not _own_modules(name, sources)}
+    find_module = functools.cache(_find_module)
+    names = {
+        name
+        for name in _imports_in("\n".join(commands))
+        if not any(find_module(name, folder) and not _is_package(folder) for folder in sources)
+    }
     waiting = deque((source, source if os.path.isdir(source) else source.parent) for source in sources)
-    seen, is_complete = set[Path](), True
-    while waiting and len(seen) < ENTRIES_MAX:
+    seen, entries_left, is_complete = set[Path](), ENTRIES_MAX, True
+    while waiting:
         path, top = waiting.popleft()
         if path in seen:
             continue
         seen.add(path)
         with suppress(OSError):  # the program cannot read it either
-            if path.is_dir():
-                waiting += [(entry, top) for entry in path.iterdir() if not _is_skipped(entry)]
-            elif path.is_file() and (path.suffix in SOURCE_SUFFIXES or path in sources):
-                with path.open("rb") as file:
-                    text = file.read(FILE_BYTES_MAX).decode("utf-8-sig", errors="replace")
-                    is_complete &= not (path.suffix in SOURCE_SUFFIXES and file.read(1))
-                for name in _imports_in(text):
-                    if own := _own_modules(name, [path.parent, top]):
-                        waiting += [(module, top) for module in own]
-                    else:
+            status = path.stat()
+            if stat.S_ISDIR(status.st_mode):
+                with os.scandir(path) as listing:
+                    entries = [*itertools.islice(listing, entries_left)]
+                    is_complete &= next(listing, None) is None
+                entries_left -= len(entries)
+                waiting += [(Path(entry), top) for entry in entries if not _is_skipped(entry)]
+            elif stat.S_ISREG(status.st_mode):
+                is_complete &= path.suffix not in SOURCE_SUFFIXES or status.st_size <= FILE_BYTES_MAX
+                folders = {folder: _is_package(folder) for folder in (path.parent, top)}
+                for name in _imports_of_file(path, (status.st_ctime_ns, status.st_size)):
+                    is_own = False
+                    for folder, is_package in folders.items():
+                        if (module := find_module(name, folder)) and module != path:
+                            waiting.append((module, top))
+                            # Within a package, `import redis` passes over the package's own redis.py.
+                            is_own |= not is_package
+                    if not is_own:
                         names.add(name)
-    return Imports(frozenset(names), is_complete and not waiting)
+    return Imports(frozenset(names), is_complete)
+
+
+@functools.lru_cache(ENTRIES_MAX)  # a host searches the same folders for each container
+def _imports_of_file(path: Path, _version: tuple[int, int]) -> frozenset[str]:
+    with path.open("rb") as file:
+        return frozenset(_imports_in(file.read(FILE_BYTES_MAX).decode("utf-8-sig", errors="replace")))
 
 
 def _imports_in(text: str) -> set[str]:
@@ -64,14 +86,20 @@ def _imports_in(text: str) -> set[str]:
     return {name[0] for part in listed if (name := re.match(r"\w+", part.strip()))}
 
 
-def _own_modules(name: str, folders: Iterable[Path]) -> list[Path]:
-    """Return the user's module or package of that name. A plain folder would lose to an installed package."""
-    files = [file for folder in folders for file in (folder / f"{name}.py", folder / name / "__init__.py")]
-    return [file.parent if file.name == "__init__.py" else file for file in files if os.path.isfile(file)]
+def _find_module(name: str, folder: Path) -> Path | None:
+    """Return a folder's package or module of that name. A plain folder would lose to an installed package."""
+    if os.path.isfile(f"{folder}/{name}/__init__.py"):
+        return folder / name
+    return folder / f"{name}.py" if os.path.isfile(f"{folder}/{name}.py") else None
 
 
-def _is_skipped(entry: Path) -> bool:
-    is_environment = os.path.exists(entry / "pyvenv.cfg") or os.path.exists(entry / "conda-meta")
-    is_linked_folder = os.path.islink(entry) and os.path.isdir(entry)
-    is_generated = entry.name.startswith(".") or entry.name in ("__pycache__", "node_modules")
-    return is_environment or is_linked_folder or is_generated
+def _is_package(folder: Path) -> bool:
+    return os.path.isfile(f"{folder}/__init__.py")
+
+
+def _is_skipped(entry: os.DirEntry[str]) -> bool:
+    if entry.name.startswith(".") or entry.name in ("__pycache__", "node_modules"):
+        return True
+    if not entry.is_dir(follow_symlinks=False):  # a link to a folder is not followed
+        return not (entry.name.endswith(SOURCE_SUFFIXES) and os.path.isfile(entry))
+    return any(os.path.exists(f"{entry.path}/{mark}") for mark in ("pyvenv.cfg", "conda-meta"))

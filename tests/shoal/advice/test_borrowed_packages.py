@@ -7,6 +7,7 @@ import os
 import subprocess
 import sys
 import warnings
+from unittest import mock
 
 import pytest
 
@@ -73,7 +74,40 @@ def test_only_what_a_program_takes_from_shoal_is_named(project):
 
 def test_a_search_that_reaches_its_limit_warns(project, monkeypatch):
     monkeypatch.setattr(python_imports, "ENTRIES_MAX", 1)
-    assert "get their packages from Shoal's" in describe_borrowed_packages([], [project / "app"], OPTION)
+    assert "get their packages from Shoal's" in describe_borrowed_packages([], [project], OPTION)
+
+
+@pytest.mark.parametrize("source", [".", "app", "app/cache"])
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"redis.py": "import redis"},
+        {"__init__.py": "", "redis.py": "", "client.py": "from redis import Redis"},
+    ],
+)
+def test_a_module_does_not_hide_the_package_after_which_it_is_named(project, source, files):
+    (project / "app/cache").mkdir()
+    for name, text in files.items():
+        (project / "app/cache" / name).write_text(text)
+    assert "get redis" in describe_borrowed_packages([], [project / source], OPTION)
+
+
+def test_a_search_does_not_list_a_large_folder_beyond_its_limit(project, monkeypatch):
+    for number in range(200):
+        (project / f"app/{number}.jpg").touch()
+    monkeypatch.setattr(python_imports, "ENTRIES_MAX", 10)
+    with mock.patch.object(python_imports, "_is_skipped", return_value=False) as is_skipped:
+        assert not python_imports.find_imports([], [project / "app"]).is_complete
+    assert is_skipped.call_count <= 10
+
+
+def test_a_host_reads_a_file_again_only_after_a_change(project):
+    assert describe_borrowed_packages([], [project / "app"], OPTION).startswith(WARNING)
+    with mock.patch.object(python_imports, "_imports_in", wraps=python_imports._imports_in) as search:
+        assert describe_borrowed_packages([], [project / "app"], OPTION).startswith(WARNING)
+    assert search.call_args_list == [mock.call("")]  # the commands
+    (project / "app/helper.py").write_text("import click\n")
+    assert "get click from" in describe_borrowed_packages([], [project / "app"], OPTION)
 
 
 def test_the_active_environment_comes_before_that_of_the_project(project, monkeypatch):
