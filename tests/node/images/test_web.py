@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 
 import pytest
 
@@ -45,3 +46,26 @@ def test_a_signed_url_keeps_its_spelling() -> None:
     for url in (signed, "http://example.com/away"):
         assert download(url, redirecting(signed)).decode() == signed
     assert download("http://example.com/ü b", redirecting("")).endswith(b"/%C3%BC%20b")
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "laptop.test"])
+def test_without_a_proxy_only_a_named_url_reaches_the_machine(host: str, monkeypatch) -> None:
+    look_up, requests = socket.getaddrinfo, []
+
+    def look_up_laptop(name, port, family=0, kind=0, proto=0, flags=0):
+        if name == "laptop.test" and not flags & socket.AI_NUMERICHOST:
+            name = "127.0.0.1"
+        return look_up(name, port, family, kind, proto, socket.AI_NUMERICHOST)
+
+    async def get(url: str, named: list[str]) -> None:
+        async with web.new_http_session(named) as session, session.get(url):
+            pass
+
+    monkeypatch.setattr(socket, "getaddrinfo", look_up_laptop)
+    with FaultyRegistry(image([b""]), lambda asked: requests.append(asked.path)) as server:
+        url = f"http://{host}:{server.server_port}/v2/"
+        with pytest.raises(web.RequestBlocked, match="own addresses"):
+            asyncio.run(get(url, ["http://registry.test"]))
+        assert requests == []
+        asyncio.run(get(url, [url]))
+        assert requests == ["/v2/"]
