@@ -36,7 +36,10 @@ from shoal.scenario.worlds.testbed import Unsupported
 PLACE = "/shoal/mounts"
 BYTES_MAX = 512 << 20
 PAGE = b'<head><meta charset="utf-8"/><meta http-equiv="Content-Security-Policy"'
-LEFT_OUT = (".git", "__pycache__", ".pytest_cache", ".mypy_cache", ".ruff_cache", "*.smaller.yaml")
+LEFT_OUT = (
+    *(".git", "__pycache__", ".pytest_cache", ".mypy_cache", ".ruff_cache"),
+    *("*.smaller.yaml", "shoal-try-files"),
+)
 SIGNS = {".html": PAGE, ".xml": f"({WORLD}, seed ".encode(), ".pcapng": b"shoal capture"}
 """By file suffix, the bytes near the start of a file that identify a report or capture by Shoal."""
 KEPT = ("verdict.json", "verdict.txt", "events.log")

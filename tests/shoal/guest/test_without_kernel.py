@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from shoal.cli.try_runs import FILES_FOLDER
 from shoal.guest.archives import mounts
 from shoal.guest.kernel import build, source
 from shoal.guest.machine import MEMORY, resource_limit_from_environment
@@ -39,7 +40,8 @@ def test_only_the_content_of_a_project_decides_its_archive(tmp_path):
             (folder / name).chmod(0o666 - umask)
             os.utime(folder / name, (len(digests), len(digests)))
         digests.append(packed(folder)[0])
-    for name in (*(f"out/{path}" for path in mounts.KEPT), "run-2/x", "__pycache__/a.pyc", "it.smaller.yaml"):
+    generated = "run-2/x", "__pycache__/a.pyc", "it.smaller.yaml", f"{FILES_FOLDER}/trace.zip"
+    for name in (*(f"out/{path}" for path in mounts.KEPT), *generated):
         (folder / name).parent.mkdir(exist_ok=True)
         (folder / name).touch()
     digest, archive = packed(folder)
