@@ -5,6 +5,7 @@ Flags override environment variables, which override the settings file, which ov
 
 from __future__ import annotations
 
+import functools
 import ipaddress
 import json
 from collections.abc import Callable, Mapping, Sequence
@@ -267,7 +268,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
 
 def machine_effect_of(setting: str) -> MachineEffect | None:
     """Return what a setting does outside the emulation; None if it does nothing there, or is unknown."""
-    kinds = {field.name: field.type for field in msgspec.structs.fields(NodeConfig)}
+    kinds = {name: field.type for name, field in _fields_by_name().items()}
     annotations = get_args(kinds.get(ALIASES.get(setting, setting)))
     return next((effect for effect in annotations if isinstance(effect, MachineEffect)), None)
 
@@ -365,12 +366,18 @@ def _read_settings_file(file: Path) -> dict[str, Any]:
     return settings
 
 
+@functools.cache
+def _fields_by_name() -> Mapping[str, msgspec.structs.FieldInfo]:
+    """Return the fields of NodeConfig. msgspec would evaluate their annotations for each simulated node."""
+    return {field.name: field for field in msgspec.structs.fields(NodeConfig)}
+
+
 def merge_sources(sources: Sequence[SettingsSource], complete: Complete = dict) -> NodeConfig:
     """Build a node's config from several sources of settings; later sources override earlier sources.
 
     Raises a ConfigError that lists every invalid setting.
     """
-    known = {field.name: field for field in msgspec.structs.fields(NodeConfig)}
+    known = _fields_by_name()
     newest = {ALIASES.get(name, name): (source, name) for source in sources for name in source.settings}
     written = {key: f"{source.place}{source.spell(name)}" for key, (source, name) in newest.items()}
     problems: list[str] = []
