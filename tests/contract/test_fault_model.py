@@ -69,6 +69,7 @@ def test_it_finds_replies_that_count_as_new_connections(jails, monkeypatch: pyte
     assert "new: lost, but must be answered" in disagreements("simulator", [ONE_WAY_NEW])
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_it_finds_a_host_that_restarts_with_another_mac(jails, monkeypatch: pytest.MonkeyPatch) -> None:
     starts = count()

@@ -156,6 +156,7 @@ def test_what_it_says_and_what_comes_next(shoal: Shoal) -> None:
     )
 
 
+@pytest.mark.long
 def test_the_swarm_takes_an_unplugged_host_for_down(shoal: Shoal, cluster: Cluster) -> None:
     engine = EngineClient(
         require_running_cluster(cluster.name).node_by_name("node-1").config.socket_path, TIMEOUT_S
@@ -288,6 +289,7 @@ def test_a_fault_of_one_container_is_found_on_its_host_and_spares_the_others(
         engine.request_json("DELETE", f"/containers/{site}", force=1)
 
 
+@pytest.mark.long
 def test_status_shows_who_hears_the_store_and_who_counts_as_alive(shoal: Shoal, cluster: Cluster) -> None:
     def status() -> dict[str, dict[str, Any]]:
         done = CliRunner().invoke(command, ["status", "--json", "--name", cluster.name])

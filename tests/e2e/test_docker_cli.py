@@ -6,6 +6,8 @@ import json
 import re
 import time
 
+import pytest
+
 from tests.e2e.conftest import Docker
 from tests.support.waiting import wait_until
 
@@ -120,6 +122,7 @@ def test_nginx_stops_without_being_killed(docker: Docker) -> None:
     docker("node-2", "rm", "polite")
 
 
+@pytest.mark.long
 def test_the_default_bridge_has_no_names_and_a_users_bridge_has(docker: Docker) -> None:
     docker("node-3", "network", "create", "named")
     for network, name in (("named", "with-name"), ("bridge", "without-name")):

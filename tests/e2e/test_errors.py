@@ -98,7 +98,7 @@ def test_the_docker_command_says_it(standing: Nodes, docker_at: Docker, row: dic
     assert re.search(row["says"], stream), done
 
 
-@pytest.mark.parametrize("row", BY_HTTP, ids=lambda row: row["what"])
+@pytest.mark.parametrize("row", one_in(4, BY_HTTP), ids=lambda row: row["what"])
 def test_the_api_says_it(standing: Nodes, row: dict[str, Any]) -> None:
     method, path, body, status = row["http"]
     with pytest.raises(EngineApiError) as refused:

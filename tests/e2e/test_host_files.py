@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 
+import pytest
+
 from shoal.cluster.record import require_running_cluster
 
 
@@ -15,6 +17,7 @@ def test_the_socket_is_that_of_the_own_host_by_any_of_its_paths(real, cluster):
     assert [json.loads(line)["Name"] for line in done.out.splitlines()] == ["node-2"] * 3, done.err
 
 
+@pytest.mark.long
 def test_a_host_has_its_own_name_id_volumes_and_root(real):
     real("node-2", "run", "--rm", "-v", "e2e-seen:/v", "alpine", "sh", "-c", "echo seen >/v/file")
     sources = {

@@ -38,6 +38,7 @@ def flat(docker_on: Docker) -> Iterator[None]:
         assert docker_on(node, "network", "rm", "ipv-flat").code == 0
 
 
+@pytest.mark.long
 def test_containers_share_a_mac_and_reach_each_other_in_both_families(flat: None, real: Docker) -> None:
     script = "cat /sys/class/net/eth0/address; grep ^fe80 /proc/net/if_inet6 | cut -c 1-32"
     ann, amy = (
@@ -69,6 +70,7 @@ def test_tables_traces_and_captures_find_a_container_by_its_address(
     assert places == ["node-1 lan.11", "node-1 ipv-amy eth0", "node-1 ipv-amy eth0", "node-1 lan.11"]
 
 
+@pytest.mark.long
 def test_real_programs_in_l3_use_no_arp(real: Docker) -> None:
     subnets = "--subnet 10.82.0.0/24 --subnet 10.83.0.0/24 --ipv6 --subnet fd00:82::/64"
     create = f"network create -d ipvlan -o parent=eth0.12 -o ipvlan_mode=l3 {subnets} ipv-routed"

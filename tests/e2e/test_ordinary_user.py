@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.node.images.making import busybox
+from tests.support.choice import one_in
 from tests.support.ordinary_user import ordinary_user
 
 ME = '--user "$(id -u):$(id -g)"'
@@ -65,7 +66,7 @@ def test_the_terminal_of_exec_belongs_to_its_user(sh):
         assert sh(f"docker exec -t -u {user} terminal sh -c 'stat -Lc %u /dev/stderr >/dev/stdout'") == user
 
 
-@pytest.mark.parametrize("image", ["app", "alpine", "host"])
+@pytest.mark.parametrize("image", one_in(4, ["app", "alpine", "host"]))
 def test_her_own_id_uses_her_files(sh, image):
     sh(f"mkdir -m 700 {image}; echo secret >{image}/key; chmod 600 {image}/key")
     script = "cat /d/key >/dev/stdout; touch /d/new; id -u; stat -c %u:%g /d/key /etc/passwd"
@@ -103,6 +104,7 @@ def test_a_service_with_her_id_uses_her_files_and_its_secret(sh):
         until test -O served/word; do sleep 0.1; done; docker service rm served""")
 
 
+@pytest.mark.long
 def test_containers_with_her_uid_share_a_volume(sh):
     sh(f"mkdir beside; docker run --rm {ME} -v $PWD/beside:/d -v shared:/app app touch /d/x /app/first")
     for user in (ME, ""):
@@ -110,6 +112,7 @@ def test_containers_with_her_uid_share_a_volume(sh):
     assert sh("docker run --rm -v shared:/app base stat -c %u:%g /app/root") == "0:0"
 
 
+@pytest.mark.long
 def test_a_volume_of_the_subordinate_user_stays_usable(sh):
     sh("mkdir later; docker run --rm -v older:/app app chmod 700 /app")
     run = f"docker run --rm {ME} -v $PWD/later:/d -v older:/app app touch /app/a"

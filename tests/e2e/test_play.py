@@ -22,7 +22,6 @@ from shoal.node.chaos.impairments.selective import Loss
 from shoal.scenario.files.load import load, parse
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.simulator import play as simulated
-from tests.support.choice import sampled
 from tests.support.waiting import TIMEOUT_S, wait_until
 from tests.support.warm_command import warm_shoal
 
@@ -64,7 +63,8 @@ def faults(cluster: Cluster) -> object:
     return json.loads(subprocess.run(listed, capture_output=True, text=True, check=True).stdout)
 
 
-@pytest.mark.parametrize("file", sampled(SCENARIOS, "store"), ids=lambda file: file.stem)
+@pytest.mark.long
+@pytest.mark.parametrize("file", SCENARIOS, ids=lambda file: file.stem)
 def test_a_scenario_passes_in_both_worlds_and_leaves_the_cluster_as_it_was(
     file: Path, cluster: Cluster
 ) -> None:

@@ -67,6 +67,7 @@ def sh(terminal):
     terminal("rm -rf home/_kept")
 
 
+@pytest.mark.long
 def test_all_services_share_the_copy_of_a_closed_folder_and_other_mounts_stay_real(sh):
     sh.write(
         {

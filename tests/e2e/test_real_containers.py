@@ -52,6 +52,7 @@ def test_privileged_containers_mount_unless_they_are_those_of_root(real: Docker)
         assert done.code == 0, done.err
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("iputils_ping")
 def test_limits_and_settings_reach_the_program(real: Docker, further_ids: None) -> None:
     options = ("--ulimit", "nofile=100:200", "--shm-size", "8m", "--sysctl", "net.core.somaxconn=77")
@@ -126,6 +127,7 @@ def test_a_container_has_users_of_its_own(real: Docker, further_ids: None) -> No
 # -- what runs, and how it ends ---------------------------------------------------------------------
 
 
+@pytest.mark.long
 def test_tcpdump_writes_what_it_sees(real: Docker, further_ids: None) -> None:
     need_command("tcpdump", "tcpdump")
     script = """tcpdump -ni lo -c 1 -w /root/x icmp & while kill -0 $!; do ping -c 1 127.0.0.1; done
@@ -134,6 +136,7 @@ def test_tcpdump_writes_what_it_sees(real: Docker, further_ids: None) -> None:
     assert "ICMP echo request" in done.out, done.err
 
 
+@pytest.mark.long
 def test_stats_and_top_tell_what_programs_use(real: Docker) -> None:
     real("node-1", "run", "-d", "--name", "e2e-busy", "host", "sh", "-c", "while :; do :; done")
     shown = real("node-1", "stats", "--no-stream", "--format", "{{.CPUPerc}} {{.MemUsage}}", "e2e-busy").out
@@ -149,6 +152,7 @@ def test_stats_and_top_tell_what_programs_use(real: Docker) -> None:
     real("node-1", "rm", "e2e-busy")
 
 
+@pytest.mark.long
 def test_commands_that_cannot_run_say_why(real: Docker) -> None:
     real("node-1", "run", "-d", "--name", "e2e-main", "host", "sleep", "1000")
     for command, code, reason in (
@@ -180,6 +184,7 @@ def test_files_go_into_a_volume_before_the_first_start(real: Docker, tmp_path: P
     real("node-1", "rm", "-v", "e2e-early")
 
 
+@pytest.mark.long
 def test_a_container_can_see_all_programs_of_its_host(real: Docker) -> None:
     real("node-1", "run", "-d", "--name", "e2e-seen", "host", "sleep", "1234")
     assert "sleep 1234" in says(real, "ps ax", "--pid", "host")
@@ -220,6 +225,7 @@ def test_a_start_that_fails_leaves_no_files(real: Docker, cluster: Cluster) -> N
     wait_until(lambda: {*folder.iterdir()} <= before, why="the files of the container are left")
 
 
+@pytest.mark.long
 def test_a_health_check_may_say_much(real: Docker) -> None:
     check = ("--health-cmd", "seq 100000", "--health-interval", "100ms", "--health-timeout", "5s")
     real("node-1", "run", "-d", "--name", "e2e-wordy", *check, "host", "sleep", "1000")
@@ -229,6 +235,7 @@ def test_a_health_check_may_say_much(real: Docker) -> None:
     real("node-1", "rm", "-f", "e2e-wordy")
 
 
+@pytest.mark.long
 def test_many_changed_files_are_listed(real: Docker) -> None:
     script = "mkdir /many; cd /many; seq -f 'a-file-with-quite-a-long-name-%g' 5000 | xargs touch"
     assert real("node-1", "run", "--name", "e2e-many", "host", "sh", "-c", script).code == 0
@@ -270,6 +277,7 @@ def inside(docker: Docker, container: str, command: str) -> str:
     return done.out + done.err
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("iputils_ping")
 def test_a_container_routes_and_filters_for_others(router: Docker) -> None:
     inside(router, "e2e-a", "ip route add 10.72.0.0/24 via 10.71.0.20")
@@ -286,6 +294,7 @@ def test_a_container_routes_and_filters_for_others(router: Docker) -> None:
     assert "100% packet loss" in inside(router, "e2e-a", ping)
 
 
+@pytest.mark.long
 def test_a_container_starts_again_while_another_one_uses_its_network(real: Docker) -> None:
     run = ("node-1", "run", "-d", "--name")
     real(*run, "e2e-owner", "host", "sleep", "1000")
@@ -303,6 +312,7 @@ def test_a_container_starts_again_while_another_one_uses_its_network(real: Docke
     real("node-1", "rm", "-f", "e2e-guest", "e2e-owner")
 
 
+@pytest.mark.long
 def test_a_link_that_goes_leaves_the_hosts_file(real: Docker) -> None:
     run = ("node-1", "run", "-d", "--name")
     real(*run, "e2e-store", "host", "sleep", "1000")
@@ -324,6 +334,7 @@ eth0.send(b"\\xff" * 6 + mac + b"\\x08\\x06" + packet)
 """Tells all neighbours who has the address now (a gratuitous ARP, as keepalived sends it)."""
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("iputils_ping")
 def test_an_address_moves_from_one_container_to_another(router: Docker) -> None:
     router("node-1", "run", "-d", "--name", "e2e-c", "--network", "e2e-left", "host", "sleep", "1000")

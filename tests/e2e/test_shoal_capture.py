@@ -100,6 +100,7 @@ def far(docker: Docker) -> Iterator[None]:
     docker("node-1", "network", "rm", "sea")
 
 
+@pytest.mark.long
 def test_a_ping_between_hosts_is_seen_at_every_place(
     shoal: Shoal, cluster: Cluster, far: None, tshark: str, tmp_path: Path
 ) -> None:

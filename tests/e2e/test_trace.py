@@ -101,6 +101,7 @@ def test_a_ping_that_a_fault_swallows_names_the_fault(cluster: Cluster, far: str
         assert shoal("chaos", "heal", identity, "--name", cluster.name).returncode == 0
 
 
+@pytest.mark.long
 def test_every_step_says_what_the_tables_there_say(cluster: Cluster, far: str) -> None:
     walk = traced(cluster, "walker", "goal")
     told = "\n".join(format_path(walk))

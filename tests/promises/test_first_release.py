@@ -13,6 +13,7 @@ import shoal
 from shoal.cluster.address_blocks import preferred_block
 from shoal.node.programs.applets import find
 from shoal.node.programs.removed import INSTEAD
+from tests.support.choice import one_in
 
 ROOT = Path(__file__).parents[2]
 PROGRAMS = """[ arp ash awk bash cat conntrack curl cut dash date dig
@@ -34,7 +35,7 @@ def swarm():
             opened.close()
 
 
-@pytest.mark.parametrize("name", REMOVED)
+@pytest.mark.parametrize("name", one_in(4, REMOVED))
 def test_a_removed_program_is_refused_with_what_to_use(swarm, name):
     advice = f"there is no stub for {name}: use "
     with pytest.raises(shoal.Refused, match=f"executable file not found in .PATH: {advice}"):

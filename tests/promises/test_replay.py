@@ -187,6 +187,7 @@ def test_an_address_that_cannot_be_handed_back_is_named(tmp_path):
         replay(*recording.read(file))
 
 
+@pytest.mark.long
 def test_an_old_recording_no_longer_depends_on_the_node_once_it_was_opened(tmp_path, monkeypatch):
     history = histories.stored("8940870e")["by_id"]
     (tmp_path / "old").write_text(history["recording"])

@@ -257,7 +257,7 @@ def test_a_scenario(name):
         assert_every_subject_has_an_outcome(parse(text), result)
 
 
-@pytest.mark.parametrize("name", sampled(CASES, *[*CASES][::4], "a job", "a read that has never worked"))
+@pytest.mark.parametrize("name", sampled(CASES, *[*CASES][::12], "a job", "a read that has never worked"))
 def test_a_script(name):
     text, word, said = CASES[name]
     keys = {key: value for key, value in json.loads(text).items() if key.startswith(("may_", "settle"))}

@@ -26,7 +26,7 @@ from tests.verdicts.ways import (
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("name", sampled(WAYS, "all is checked", "model", "crash in a node", "idle fault"))
+@pytest.mark.parametrize("name", sampled(WAYS, "all is checked", "idle fault"))
 def test_a_scenario(name, tmp_path, monkeypatch):
     way, here = WAYS[name], tmp_path
     if way.patch:

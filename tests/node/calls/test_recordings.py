@@ -8,9 +8,10 @@ from shoal.node.calls.events import RequestBegan, RequestEnded
 from tests.node.calls.fuzz import NAMES, check_damaged, split
 from tests.node.calls.replay import check_truth, describe, load, replay
 from tests.node.calls.truth import DRIVERS
+from tests.support.choice import one_in
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", one_in(4, NAMES))
 def test_the_calls_are_read_however_the_bytes_are_split(name):
     pieces = load(name)
     check_truth(pieces, DRIVERS[name.removesuffix("-oracle")])

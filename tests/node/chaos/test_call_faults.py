@@ -18,6 +18,7 @@ from shoal.trial.evidence import call_log
 from tests.node.calls.mongodb_messages import message
 from tests.shoal.simulator.breaking import fault, heal, sandbox, two
 from tests.shoal.simulator.play import play
+from tests.support.choice import one_in
 
 
 def post(body: bytes) -> bytes:
@@ -137,7 +138,7 @@ def test_a_fault_hits_only_the_chosen_call(kind, heard, executed, outcome, follo
     on_pair(check, follows=follows)
 
 
-@pytest.mark.parametrize("size", [1, 600_000])
+@pytest.mark.parametrize("size", one_in(2, [1, 600_000]))
 def test_a_held_reply_arrives_as_soon_as_its_fault_expires(size: int) -> None:
     async def check(pair: Pair) -> None:
         stream, began = await pair.connect(), pair.world.clock.now()

@@ -21,6 +21,7 @@ from shoal.node.chaos.table import FaultTable
 from shoal.node.errors import InvalidParameter
 from shoal.node.wire import arp, ethernet, vlan
 from shoal.node.wire.malformed import MalformedPacket
+from tests.support.choice import one_in
 
 MANY = 20_000
 
@@ -179,7 +180,7 @@ def test_impossible_faults_are_refused_with_a_message(make) -> None:  # type: ig
         make()
 
 
-@pytest.mark.parametrize(("rate", "burst"), [(0.9, 9.0), (0.95, 19.0), (0.6, 1.5), (0.9, 1.0)])
+@pytest.mark.parametrize(("rate", "burst"), one_in(4, [(0.9, 9.0), (0.95, 19.0), (0.6, 1.5), (0.9, 1.0)]))
 def test_the_highest_rate_of_a_burst_is_reached(rate: float, burst: float) -> None:
     lost = [v.mode is Mode.DROP for v in treatments(table(Loss(rate, burst)))]
     assert sum(lost) / len(lost) == pytest.approx(rate, abs=0.02)

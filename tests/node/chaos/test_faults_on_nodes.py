@@ -182,6 +182,7 @@ def test_an_mtu_black_hole_lets_pings_and_small_pages_through_and_large_answers_
     play(scenario, nodes=2)
 
 
+@pytest.mark.long
 def test_tcp_settles_at_the_bandwidth_that_there_is() -> None:
     async def scenario(world: World) -> None:
         _, there = await two(world)

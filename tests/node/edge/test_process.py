@@ -103,6 +103,7 @@ async def ping(path: Path) -> str:
     return line.decode().strip()
 
 
+@pytest.mark.long
 async def test_a_node_answers_on_all_sides_once_it_says_so_and_ends_in_order(
     place: Place, started: list[asyncio.subprocess.Process]
 ) -> None:

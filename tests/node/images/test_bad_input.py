@@ -16,6 +16,7 @@ from shoal.node.edge.keeper.layers import FILES_MAX
 from tests.node.images.making import Made, archive, busybox, digest, entry, image, link
 from tests.node.images.registries import PASSWORD, USER, Asked, FaultyRegistry
 from tests.node.images.terminal import Terminal
+from tests.support.choice import one_in
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 pytestmark = pytest.mark.slow
@@ -100,18 +101,21 @@ def test_no_registry_gets_the_programs_of_this_machine(sh: Terminal) -> None:
 
 @pytest.mark.parametrize(
     ("status", "body", "words"),
-    [
-        (
-            429,
-            json.dumps({"errors": [{"code": "TOOMANYREQUESTS", "message": LIMIT}]}),
-            f"toomanyrequests: {LIMIT}",
-        ),
-        (401, "", "may require 'docker login'"),
-        (200, "<html>Welcome to the hotel</html>", "answers with a web page"),
-        (502, "<html>", "answers 502 Bad Gateway"),
-        (200, '{"schemaVersion": 2, "config": {"digest": "sha256:../x", "size": 1}}', "cannot be read"),
-        (400, '{"details": "\\u001b[2J"}', "[2J"),
-    ],
+    one_in(
+        4,
+        [
+            (
+                429,
+                json.dumps({"errors": [{"code": "TOOMANYREQUESTS", "message": LIMIT}]}),
+                f"toomanyrequests: {LIMIT}",
+            ),
+            (401, "", "may require 'docker login'"),
+            (200, "<html>Welcome to the hotel</html>", "answers with a web page"),
+            (502, "<html>", "answers 502 Bad Gateway"),
+            (200, '{"schemaVersion": 2, "config": {"digest": "sha256:../x", "size": 1}}', "cannot be read"),
+            (400, '{"details": "\\u001b[2J"}', "[2J"),
+        ],
+    ),
     ids=range(6),
 )
 def test_a_registry_says_no(sh: Terminal, status: int, body: str, words: str) -> None:
@@ -144,6 +148,7 @@ def test_a_token_goes_to_the_registry_and_not_to_its_storage(sh: Terminal) -> No
     assert shown == [None]
 
 
+@pytest.mark.long
 def test_a_pull_goes_on_where_the_connection_was_cut(sh: Terminal) -> None:
     def cut(asked: Asked) -> bool:
         return asked.is_layer and asked.answer(206 if asked.first else 200, asked.data, 4 << 20)
@@ -221,6 +226,7 @@ def test_a_signed_place_for_an_upload_keeps_its_spelling(sh: Terminal) -> None:
         sh(f"docker tag base {name}; docker push {name}; docker rmi {name}")
 
 
+@pytest.mark.long
 def test_an_earlier_pull_serves_when_the_registry_does_not(sh: Terminal) -> None:
     with FaultyRegistry(image([busybox(), archive(entry("earlier"))])) as registry:
         sh(f"docker pull {(name := f'{registry.address}/earlier')}")

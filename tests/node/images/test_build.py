@@ -27,6 +27,7 @@ def build(sh: Terminal, tmp_path: Path) -> Build:
     return run
 
 
+@pytest.mark.long
 def test_stages_and_settings(sh: Terminal, build: Build) -> None:
     build(
         """
@@ -65,6 +66,7 @@ def test_stages_and_settings(sh: Terminal, build: Build) -> None:
     )
 
 
+@pytest.mark.long
 def test_copy_and_add(sh: Terminal, build: Build, tmp_path: Path) -> None:
     sh(
         "mkdir src; touch src/a.py src/b.py secret; printf 'secret\\nDockerfile\\n.*\\n' >.dockerignore",
@@ -91,6 +93,7 @@ def test_copy_and_add(sh: Terminal, build: Build, tmp_path: Path) -> None:
         )
 
 
+@pytest.mark.long
 def test_heredocs_and_mounts(sh: Terminal, build: Build, tmp_path: Path) -> None:
     (tmp_path / "given").write_text("bound\n")
     dockerfile = """
@@ -133,6 +136,7 @@ def test_onbuild_happens_in_the_next_build_only(sh: Terminal, build: Build) -> N
     assert sh("docker run --rm built cat /log") == "once"
 
 
+@pytest.mark.long
 def test_the_cache_ends_at_the_first_change_and_serves_all_hosts(
     sh: Terminal, build: Build, tmp_path: Path
 ) -> None:
@@ -147,6 +151,7 @@ def test_the_cache_ends_at_the_first_change_and_serves_all_hosts(
     assert build(dockerfile).count("Using cache") == 1
 
 
+@pytest.mark.long
 def test_failures_say_why(sh: Terminal, build: Build) -> None:
     def failure(dockerfile: str, options: str = "") -> str:
         return build(dockerfile, options, "fails docker")
@@ -222,6 +227,7 @@ def test_no_image_marks_its_containers_as_those_of_a_build(sh: Terminal, build: 
     assert sh("docker ps -aq -f label=shoal.build; docker rm marked") == "marked"
 
 
+@pytest.mark.long
 def test_a_mount_leaves_no_folders_above_it(sh: Terminal, build: Build) -> None:
     mounts = " ".join(f"--mount=type=cache,target=/d/{name}/a/b" for name in ("new", "old", "used"))
     build(f"FROM base\nRUN mkdir -p /d/old\nRUN {mounts} chmod 700 /d/old; touch /d/used/f")

@@ -91,6 +91,7 @@ def test_the_nearest_variant_is_chosen(sh):
             assert found == made.manifest["config"]["digest"]
 
 
+@pytest.mark.long
 def test_layers_without_bytes_with_a_skippable_frame_and_with_high_ids(sh):
     framed = archive(entry("framed"))
     raw_block = (len(framed) << 3 | 1).to_bytes(3, "little") + framed

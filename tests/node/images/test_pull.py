@@ -38,6 +38,7 @@ def test_a_container_sees_the_layers_one_upon_the_other(
     assert "Image is up to date" in sh(f"docker pull {name}")
 
 
+@pytest.mark.long
 def test_a_container_gets_what_its_image_says(sh: Terminal, registry: str) -> None:
     config = {
         "User": "app", "Env": ["A=1", "B=2"], "WorkingDir": "/tmp", "Entrypoint": ["sh", "-c"],
@@ -52,6 +53,7 @@ def test_a_container_gets_what_its_image_says(sh: Terminal, registry: str) -> No
     assert sh("docker diff says; docker rm -fv says") == "A /data\nsays"
 
 
+@pytest.mark.long
 def test_platforms_and_digests(sh: Terminal, registry: str) -> None:
     made = index(**{name: image([archive(entry(name))], architecture=name) for name in ("s390x", NATIVE)})
     name, named = publish(made, f"{registry}/many"), digest(json.dumps(made.manifest).encode())
@@ -71,6 +73,7 @@ def test_an_image_can_have_127_layers(sh: Terminal, registry: str) -> None:
     assert sh(f"docker run -q --rm {name} sh -c 'ls /d | wc -l'") == "126"
 
 
+@pytest.mark.long
 def test_hosts_share_layers_but_not_names(sh: Terminal, registry: str) -> None:
     name = publish(image([busybox(), archive(entry("shared", "once"))]), f"{registry}/shared")
     sh(f"docker pull {name}; fails on node-2 image inspect {name}")
@@ -93,6 +96,7 @@ def test_layers_outlive_a_cluster_until_they_are_pruned(sh: Terminal, registry: 
     assert not list(sh.layers.glob("*/*/files/lasting"))
 
 
+@pytest.mark.long
 def test_each_host_of_a_service_pulls_the_same_image(sh: Terminal, registry: str) -> None:
     name = publish(image([busybox(), archive(entry("served"))]), f"{registry}/served")
     sh(f"docker service create -q --name served --mode global-job {name} ls /served")

@@ -62,6 +62,7 @@ async def churn(world: World, node: str) -> None:
         await networks.disconnect("app", "c0", force=False)
 
 
+@pytest.mark.long
 def test_hosts_stop_racing_for_addresses_and_still_use_the_whole_subnet() -> None:
     async def scenario(world: World) -> None:
         await network(world, "10.9.0.0/25")

@@ -12,6 +12,7 @@ from shoal.node.errors import Failed, NodeError
 from shoal.simulator.world import World
 from tests.node.plugins.plugins import NOTHING, Liar, calm, install, spec, tables
 from tests.shoal.simulator.play import play, settle, start
+from tests.support.choice import one_in
 from tests.support.simulated_plugins import Misbehavior
 
 CREATING = {
@@ -59,7 +60,7 @@ def words(how: Misbehavior, method: str) -> str:
 
 
 @pytest.mark.parametrize("how", Misbehavior)
-@pytest.mark.parametrize("scope", ["local", "global"])
+@pytest.mark.parametrize("scope", one_in(2, ["local", "global"]))
 def test_a_network_that_cannot_be_created_leaves_nothing(scope: str, how: Misbehavior) -> None:
     async def scenario(world: World) -> None:
         plugin = install(world, scope)
@@ -86,7 +87,7 @@ def test_a_network_that_cannot_be_created_leaves_nothing(scope: str, how: Misbeh
 
 
 @pytest.mark.parametrize("how", Misbehavior)
-@pytest.mark.parametrize("scope", ["local", "global"])
+@pytest.mark.parametrize("scope", one_in(2, ["local", "global"]))
 def test_a_container_that_cannot_be_started_leaves_nothing(scope: str, how: Misbehavior) -> None:
     async def scenario(world: World) -> None:
         plugin = install(world, scope)

@@ -18,6 +18,7 @@ from shoal.node.model.service_spec import (
 from shoal.node.services.orchestrator.observations import NodeDownAndTaskStartTimes
 from tests.node.services.orchestra import Orchestra, template
 from tests.node.services.test_updates import config
+from tests.support.choice import one_in
 
 NODES = 5
 STEPS = 25
@@ -65,7 +66,7 @@ def disturb(swarm: Orchestra, rng: random.Random) -> None:
                 swarm.say(task, rng.choice(["failed", "complete"]))
 
 
-@pytest.mark.parametrize("seed", range(30))
+@pytest.mark.parametrize("seed", one_in(2, range(30)))
 def test_the_swarm_always_comes_to_what_is_wanted(seed: int) -> None:
     rng = random.Random(seed)
     swarm = Orchestra(NODES)

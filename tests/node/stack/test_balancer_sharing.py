@@ -10,6 +10,7 @@ from shoal.node.stack.translation import capacity
 from shoal.node.stack.translation.balancer import Balancer
 from shoal.node.stack.translation.capacity import TranslationTableFull
 from tests.node.stack.test_balancer import CLIENT, SERVICE, packet, table, translated
+from tests.support.choice import one_in
 
 
 def task_after(balancer: Balancer, flags: str, port: int, client: str = CLIENT, now: float = 0.0) -> str:
@@ -42,7 +43,7 @@ def test_a_udp_flow_stays_with_a_stopping_task_until_it_is_gone() -> None:
     assert task_after(balancer, "udp", 5000) == "10.0.1.6"
 
 
-@pytest.mark.parametrize("short", ["udp", "S", "S A FA", "S A R"])
+@pytest.mark.parametrize("short", one_in(4, ["udp", "S", "S A FA", "S A R"]))
 def test_a_busy_client_loses_only_its_own_closed_and_idle_flows(monkeypatch, short: str) -> None:
     monkeypatch.setattr(capacity, "CONNECTIONS_MAX", 20)
     balancer, _ = table("10.0.1.5")

@@ -15,6 +15,7 @@ from shoal.node.stack.neighbors import (
     NeighborState,
     NeighborTable,
 )
+from tests.support.choice import one_in
 
 ADDRESS = bytes([10, 0, 1, 4])
 MAC = bytes.fromhex("02420a000104")
@@ -162,7 +163,7 @@ def test_an_interface_that_goes_takes_its_neighbours_along() -> None:
     assert [row.interface for row in table.list_neighbors(0.0)] == ["eth1"]
 
 
-@pytest.mark.parametrize("seconds", [0.0, 3.0, 31.0])
+@pytest.mark.parametrize("seconds", one_in(4, [0.0, 3.0, 31.0]))
 @given(
     st.lists(
         st.tuples(

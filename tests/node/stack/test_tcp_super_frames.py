@@ -9,6 +9,7 @@ import pytest
 
 from shoal.node.wire import super_frame
 from tests.node.stack.test_tcp import Link, talk
+from tests.support.choice import one_in
 
 DATA = random.Random(1).randbytes(1_000_000)
 
@@ -57,7 +58,7 @@ def test_a_transfer_takes_a_fraction_of_the_frames_and_of_the_acknowledgments() 
     assert whole.answers < plain.answers / 2
 
 
-@pytest.mark.parametrize(("loss", "duplicate"), [(0.005, 0.0), (0.1, 0.0), (0.01, 0.1)])
+@pytest.mark.parametrize(("loss", "duplicate"), one_in(4, [(0.005, 0.0), (0.1, 0.0), (0.01, 0.1)]))
 def test_every_byte_arrives_once_when_single_segments_are_lost(loss: float, duplicate: float) -> None:
     assert max(transfer(OffloadingLink(loss=loss, duplicate=duplicate)).sent) > 1
 

@@ -7,6 +7,8 @@ import struct
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from tests.node.stack.test_tcp import Link, Talker
 
 FIELDS = (
@@ -82,6 +84,7 @@ def errors(rows: list[dict[str, str]]) -> list[dict[str, str]]:
     ]
 
 
+@pytest.mark.long
 def test_tshark_follows_a_conversation_with_losses_to_its_end(tshark: str, tmp_path: Path) -> None:
     link = Link(seed=3, loss=0.03)
     wire = listened(link)

@@ -15,6 +15,7 @@ from shoal.node.state.network_index import NetworkIndex
 from shoal.node.state.pools import AllocatedSubnets
 from shoal.simulator.world import World
 from tests.shoal.simulator.play import play, reaches, settle, start
+from tests.support.choice import one_in
 
 
 def given(subnet: str, **fields: object) -> Subnet:
@@ -36,7 +37,7 @@ def slowly(pools: tuple[tuple[str, int], ...], busy: list[IPv4Network]) -> IPv4N
     return None
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", one_in(4, range(20)))
 def test_the_lowest_free_block_is_found_whatever_comes_and_goes(seed: int) -> None:
     rng = random.Random(seed)
     pools = (("10.0.0.0/24", 28), ("10.1.0.0/26", 28), ("10.2.0.0/30", 30))

@@ -18,6 +18,7 @@ from tests.node.services.asking import ask, published
 from tests.node.services.test_names_and_balancing import knock, lan_address, serve
 from tests.shoal.simulator.breaking import fault, fetch, heal, sandbox
 from tests.shoal.simulator.play import overlay, play, reaches, settle, start
+from tests.support.choice import one_in
 
 ONE, TWO, THREE, FOUR, FIVE = (f"node-{number}" for number in range(1, 6))
 UNPLUGGED = (*BETWEEN_NODES, Plane.STORE)
@@ -41,25 +42,28 @@ def sides(world: World) -> str:
 
 @pytest.mark.parametrize(
     ("cut", "expected"),
-    [
-        ({"on": (THREE,)}, APART),
-        ({"on": (THREE,), "planes": UNPLUGGED}, APART),
-        ({"on": (THREE,), "mode": Mode.REJECT}, APART),
-        ({"on": (THREE,), "ports": (2377, 7946)}, APART),
-        ({"groups": ((THREE,), (ONE, TWO)), "one_way": True}, APART),
-        ({"groups": ((ONE, TWO), (THREE,)), "one_way": True}, APART),
-        ({"on": (FOUR, FIVE), "peers": (ONE, TWO, THREE), "planes": UNPLUGGED}, "123 123 123 45 45"),
-        ({"on": (THREE,), "planes": (Plane.STORE,)}, "12 12 123"),
-        ({"planes": (Plane.STORE,)}, TOGETHER),
-        ({"groups": ((ONE,), (THREE,))}, TOGETHER),
-        ({"groups": ((ONE,), (THREE,)), "one_way": True}, TOGETHER),
-        ({"shape": "ring"}, " ".join(["12345"] * 5)),
-        ({"shape": "bridge"}, " ".join(["1234567"] * 7)),
-        ({"on": (THREE,), "planes": (Plane.DATA,)}, TOGETHER),
-        ({"on": (THREE,), "ports": (2377,)}, TOGETHER),
-        ({"on": (THREE,), "flows": Flows.NEW}, TOGETHER),
-        ({"on": (THREE,), "flap": 0.5}, TOGETHER),
-    ],
+    one_in(
+        3,
+        [
+            ({"on": (THREE,)}, APART),
+            ({"on": (THREE,), "planes": UNPLUGGED}, APART),
+            ({"on": (THREE,), "mode": Mode.REJECT}, APART),
+            ({"on": (THREE,), "ports": (2377, 7946)}, APART),
+            ({"groups": ((THREE,), (ONE, TWO)), "one_way": True}, APART),
+            ({"groups": ((ONE, TWO), (THREE,)), "one_way": True}, APART),
+            ({"on": (FOUR, FIVE), "peers": (ONE, TWO, THREE), "planes": UNPLUGGED}, "123 123 123 45 45"),
+            ({"on": (THREE,), "planes": (Plane.STORE,)}, "12 12 123"),
+            ({"planes": (Plane.STORE,)}, TOGETHER),
+            ({"groups": ((ONE,), (THREE,))}, TOGETHER),
+            ({"groups": ((ONE,), (THREE,)), "one_way": True}, TOGETHER),
+            ({"shape": "ring"}, " ".join(["12345"] * 5)),
+            ({"shape": "bridge"}, " ".join(["1234567"] * 7)),
+            ({"on": (THREE,), "planes": (Plane.DATA,)}, TOGETHER),
+            ({"on": (THREE,), "ports": (2377,)}, TOGETHER),
+            ({"on": (THREE,), "flows": Flows.NEW}, TOGETHER),
+            ({"on": (THREE,), "flap": 0.5}, TOGETHER),
+        ],
+    ),
 )
 def test_the_names_on_each_side_of_a_long_partition(cut: dict, expected: str) -> None:
     async def scenario(world: World) -> None:
@@ -199,6 +203,7 @@ def test_a_long_partition_breaks_no_invariant_and_counts_although_no_packet_meet
     assert (verdict.findings, verdict.undecided) == ((), ())
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_the_invariants_find_a_host_that_is_not_taken_back(tmp_path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(PeerReachability, "record_answer", lambda *_: None)

@@ -11,6 +11,7 @@ from scapy.layers.l2 import Dot1Q, Ether
 
 from shoal.node.wire import super_frame, vxlan
 from shoal.node.wire.segment_batches import BatchCodec
+from tests.support.choice import one_in
 from tests.support.super_frames import ONE, TWO, flat, on_a_wire, whole
 
 VXLAN = vxlan.header(4097)
@@ -65,7 +66,7 @@ def damage(rng, datagrams):
             datagrams[-1] = datagrams[-1][: rng.randint(1, 110)]
 
 
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", one_in(3, range(40)))
 def test_joining_hides_no_damage(seed):
     rng = random.Random(seed)
     segments = draw(rng, ("A", "AP", "AP", "APF", "AC", "AU")).split_into_frames()

@@ -13,6 +13,7 @@ import pytest
 
 from shoal.course.autograder import write_autograder
 from shoal.course.load import find, load
+from tests.support.choice import one_in
 from tests.support.sources import ROOT
 
 pytestmark = pytest.mark.slow
@@ -52,6 +53,7 @@ def set_up(script: str, folder: Path, machine: str = "x86_64") -> tuple[int, str
     return done.returncode, done.stderr
 
 
+@pytest.mark.long
 def test_the_requirements_are_the_lock(files: dict[str, str]) -> None:
     assert files["requirements.txt"] == (ROOT / "requirements/runtime.lock").read_text()
 
@@ -70,7 +72,8 @@ def test_it_installs_a_new_node_js_and_checks_the_hashes_of_packages(
 
 
 @pytest.mark.parametrize(
-    ("lab", "installed"), [("1", {"docker.io"}), ("9", {"nodejs.org", "jdk-headless", "rustc", "go.txt"})]
+    ("lab", "installed"),
+    one_in(2, [("1", {"docker.io"}), ("9", {"nodejs.org", "jdk-headless", "rustc", "go.txt"})]),
 )
 def test_it_installs_what_its_lab_needs(lab: str, installed: set[str], tmp_path: Path) -> None:
     write_autograder(load(find(lab)), (), tmp_path / "grader.zip")

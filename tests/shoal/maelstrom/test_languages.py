@@ -24,6 +24,7 @@ from shoal.maelstrom.workloads.workload import Options
 from shoal.simulator.loop import EPOCH_S
 from shoal.simulator.loop import run as run_on_virtual_time
 from tests.shoal.maelstrom.runs import PROGRAMS, run
+from tests.support.choice import one_in
 from tests.support.compilers import compiler_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]  # Go's first build takes a minute
@@ -140,7 +141,7 @@ def test_steps_change_no_message_and_no_time(probe: ProgramInvocation, tmp_path:
 
 
 @pytest.mark.parametrize(
-    ("last", "messages", "saved"), [(1, 1, []), (2, 1, ["1"]), (4, 3, ["1"]), (5, 3, ["2"])]
+    ("last", "messages", "saved"), one_in(4, [(1, 1, []), (2, 1, ["1"]), (4, 3, ["1"]), (5, 3, ["2"])])
 )
 def test_a_program_does_nothing_after_its_last_step(
     last: int, messages: int, saved: list[str], probe: ProgramInvocation, tmp_path: Path

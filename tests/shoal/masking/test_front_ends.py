@@ -147,6 +147,7 @@ def masked_packets(report):
     return sum(b"******" in data for data, _ in packets)
 
 
+@pytest.mark.long
 def test_sim_and_its_shrunk_scenario(user):
     failing = {"at": "2s", "do": "exec", "container": "box", "command": ["echo", user.printed], "code": 1}
     command = ["sh", "-c", 'echo "$0"; sleep 99', user.printed]

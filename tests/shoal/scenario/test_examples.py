@@ -10,7 +10,7 @@ import pytest
 from shoal.scenario.files.load import load
 from shoal.scenario.results.result import Result
 from shoal.simulator.play import play
-from tests.support.choice import sampled
+from tests.support.choice import one_in, sampled
 
 FOLDER = Path(__file__).parents[3] / "examples"
 EXAMPLES = sorted(FOLDER.glob("*.yaml"))
@@ -38,7 +38,7 @@ def test_an_example_plays_as_it_says(file: Path) -> None:
 
 @pytest.mark.parametrize(
     "file",
-    sorted({*FOLDER.glob("**/*.yaml")} - {*FOLDER.glob("**/compose.yaml")}),
+    one_in(4, sorted({*FOLDER.glob("**/*.yaml")} - {*FOLDER.glob("**/compose.yaml")})),
     ids=lambda file: file.stem,
 )
 def test_an_example_says_first_what_to_expect(file: Path) -> None:

@@ -87,6 +87,7 @@ def test_a_simulated_server_gets_the_request_unchanged():
         put_arrives_unchanged(swarm)
 
 
+@pytest.mark.long
 @pytest.mark.slow
 def test_a_real_server_gets_the_request_unchanged(crun, namespaces):
     with shoal.live(nodes=1) as swarm:

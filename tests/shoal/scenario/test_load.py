@@ -202,6 +202,7 @@ def test_killing_the_dead_and_starting_the_living_are_contradictions() -> None:
             parse(GOOD + steps)
 
 
+@pytest.mark.long
 def test_there_is_a_json_schema() -> None:
     text = json.dumps(schema())
     assert "partition" in text

@@ -13,6 +13,7 @@ from shoal.report.folder import write_run_folder
 from shoal.report.summary import summary
 from shoal.scenario.files.load import ScenarioError
 from shoal.scenario.worlds.transcript import ContainerOutput
+from tests.support.choice import one_in
 from tests.support.database import LISTS, SET, Database
 
 KILL = "timeline: [{at: 0.5s, do: kill, container: app, for: 0.2s}]"
@@ -20,13 +21,16 @@ KILL = "timeline: [{at: 0.5s, do: kill, container: app, for: 0.2s}]"
 
 @pytest.mark.parametrize(
     ("level", "word", "allows"),
-    [
-        ("committed", "failed", "read-committed"),
-        ("snapshot", "failed", "strong-snapshot-isolation"),
-        ("serial", "passed", "strict-serializable"),
-        ("serial, refuses", "passed", "strict-serializable"),
-        ("serial, dies", "passed", "strict-serializable"),
-    ],
+    one_in(
+        4,
+        [
+            ("committed", "failed", "read-committed"),
+            ("snapshot", "failed", "strong-snapshot-isolation"),
+            ("serial", "passed", "strict-serializable"),
+            ("serial, refuses", "passed", "strict-serializable"),
+            ("serial, dies", "passed", "strict-serializable"),
+        ],
+    ),
 )
 def test_a_database_gets_its_level(level, word, allows):
     result = Database().played(level, LISTS, "lasts: 2s")
@@ -157,12 +161,15 @@ def judged(*words):
 
 @pytest.mark.parametrize(
     ("client", "workload", "steps", "model", "code"),
-    [
-        ("snapshot", LISTS, "lasts: 1s", "list-append", 1),
-        ("serial, dies", LISTS, "lasts: 1s", "list-append", 0),
-        ("serial", f"{SET}, reads: 0.1", "lasts: 1s", "set", 0),
-        ("serial", 'model: log, append: "append 1 {value}", read: "read 1"', KILL, "log", 0),
-    ],
+    one_in(
+        4,
+        [
+            ("snapshot", LISTS, "lasts: 1s", "list-append", 1),
+            ("serial, dies", LISTS, "lasts: 1s", "list-append", 0),
+            ("serial", f"{SET}, reads: 0.1", "lasts: 1s", "set", 0),
+            ("serial", 'model: log, append: "append 1 {value}", read: "read 1"', KILL, "log", 0),
+        ],
+    ),
 )
 def test_a_kept_history_gets_the_same_verdict_in_both_forms(client, workload, steps, model, code, tmp_path):
     database = Database()

@@ -215,6 +215,7 @@ def test_another_host_can_use_a_new_network_at_once(seed: int) -> None:
         assert swarm.run("first", on="node-4", network="app").addresses
 
 
+@pytest.mark.long
 def test_the_first_ping_of_a_new_container_is_answered() -> None:
     for seed in range(20):
         with shoal.simulated(nodes=2, seed=seed) as swarm:

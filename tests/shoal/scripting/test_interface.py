@@ -22,6 +22,7 @@ def test_examples_in_docstrings(module: ModuleType) -> None:
     assert outcome.failed == 0
 
 
+@pytest.mark.long
 def test_examples_in_the_page() -> None:
     outcome = doctest.testfile(str(PAGE), module_relative=False)
     assert outcome.attempted > 0

@@ -33,6 +33,7 @@ def test_loss_behind_an_accepted_failure_is_found_and_replays(tmp_path, empty_pi
     assert again["failures"][0]["text"] in output
 
 
+@pytest.mark.long
 def test_id_hides_no_other_refusal_with_the_same_last_line(tmp_path, empty_pid):
     result = as_json(
         "sim", scenario_file(tmp_path, "empty-pid", "empty-starts"), *SWEEP, "--accept", empty_pid

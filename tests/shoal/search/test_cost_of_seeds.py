@@ -12,6 +12,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]
 LONG_CHAOS = [{"containers": ["db"], "until": "1m", "without": ["pause"]}]
 
 
+@pytest.mark.long
 def test_server_that_stays_down_ends_the_seed_with_one_finding(tmp_path):
     output = shoal("sim", scenario_file(tmp_path, "empty-pid", chaos=LONG_CHAOS), "--seed", 5).stdout
     (failed_at,) = re.findall(r"^failed at ([\d.]+) s: db did not come back", output, re.MULTILINE)

@@ -3,6 +3,7 @@
 import pytest
 
 from tests.shoal.search.searches import as_json, scenario_file, server, shoal
+from tests.support.choice import one_in
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]
 ROLE = {"role": {"containers": ["db"], "command": ["echo", "leader"]}}
@@ -17,14 +18,17 @@ while True:
 
 @pytest.mark.parametrize(
     "keys",
-    [
-        {"chaos": [{"containers": ["db"], "until": "4s"}]},
-        {"chaos": [{"nodes": ["node-1"], "until": "4s"}]},
-        {
-            "chaos": [{"containers": ["role=leader"], "without": ["partition", "one-way"]}],
-            "watch": ROLE,
-        },
-    ],
+    one_in(
+        2,
+        [
+            {"chaos": [{"containers": ["db"], "until": "4s"}]},
+            {"chaos": [{"nodes": ["node-1"], "until": "4s"}]},
+            {
+                "chaos": [{"containers": ["role=leader"], "without": ["partition", "one-way"]}],
+                "watch": ROLE,
+            },
+        ],
+    ),
     ids=["container", "host", "role"],
 )
 def test_right_store_survives_every_kind_of_crash(tmp_path, keys):
@@ -34,6 +38,7 @@ def test_right_store_survives_every_kind_of_crash(tmp_path, keys):
     assert search["coverage"]["untried"] == []
 
 
+@pytest.mark.long
 def test_sweep_hits_both_sides_of_each_disk_call(tmp_path):
     calls = ["create /data/log.new", "write /data/log.new", "sync /data/log.new", "rename /data/log"]
     calls += ["sync /data", "write /data/log", "sync /data/log"]

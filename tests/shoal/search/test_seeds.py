@@ -130,6 +130,7 @@ def test_each_command_goes_on_after_a_failure(engine, tmp_path, jails):
     assert {"--keep-going", "--junit", "--seeds"}.isdisjoint(shlex.split(failure["again"]))
 
 
+@pytest.mark.long
 @pytest.mark.slow
 @pytest.mark.parametrize("engine", ["sim", "maelstrom"])
 def test_a_budget_needs_no_seeds(engine, tmp_path, jails):

@@ -16,6 +16,7 @@ from shoal.node.errors import Failed
 from shoal.pools.process_pool import play_seeds
 
 
+@pytest.mark.long
 def test_outcomes_come_in_the_order_of_the_seeds(tmp_path: Path) -> None:
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)

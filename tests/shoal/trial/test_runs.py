@@ -25,10 +25,12 @@ from tests.shoal.trial.applications import Idempotent, Web, add_and_count, jobs,
 from tests.shoal.trial.simulated import Service, ids_of, now
 from tests.shoal.trial.test_recovery import exiting, wedging
 from tests.shoal.trial.test_wrong_data import Confirmed, Swallowing, TwoWrites, Unconfirmed, Undoing
+from tests.support.choice import one_in
 
 RETRY = "unsafe-retry:web:db:RPUSH"
 
 
+@pytest.mark.long
 def test_copies_give_the_rows_of_one_copy_in_less_than_half_the_time():
     one, several = (notes(Idempotent.service(attempts=2, keeps_connection=True), hosts=3) for _ in range(2))
     alone, together = one.tried(outage_s=30), several.tried(outage_s=30, copies=4)
@@ -101,14 +103,17 @@ def test_a_busy_machine_is_named_at_once_and_its_experiment_is_repeated_at_the_e
 
 @pytest.mark.parametrize(
     ("project", "experiment", "seen"),
-    [
-        (notes(Web.service(attempts=2)), "*lose reply to*", "web repeats RPUSH"),
-        (notes(Swallowing.service()), "*each RPUSH", "web reports success"),
-        (notes(TwoWrites.service()), "*each RPUSH", "web leaves POST"),
-        (notes(wedging()), "db: kill", "after the fault had ended"),
-        (notes(exiting(0, "on-failure")), "db: kill", "web exits"),
-        (jobs(worker(redelivers_after_s=math.inf)), "*kill during a job", "worker loses its job"),
-    ],
+    one_in(
+        3,
+        [
+            (notes(Web.service(attempts=2)), "*lose reply to*", "web repeats RPUSH"),
+            (notes(Swallowing.service()), "*each RPUSH", "web reports success"),
+            (notes(TwoWrites.service()), "*each RPUSH", "web leaves POST"),
+            (notes(wedging()), "db: kill", "after the fault had ended"),
+            (notes(exiting(0, "on-failure")), "db: kill", "web exits"),
+            (jobs(worker(redelivers_after_s=math.inf)), "*kill during a job", "worker loses its job"),
+        ],
+    ),
 )
 def test_what_is_seen_on_a_machine_that_stays_busy_is_undecided(project, experiment, seen):
     project.busy_until_s = 10**6

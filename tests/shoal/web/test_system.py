@@ -158,6 +158,7 @@ timeline:
     assert [" ".join(band["details"]).count(" early") for band in bands] == [1, 0, 0, 0]
 
 
+@pytest.mark.long
 def test_a_stale_read_is_marked_and_losses_without_a_mark_are_told(cut):
     read = add(None, 2.0, 0.1, function="read", kind="read", result=1)
     stale = Operation(client="db1", function="read", begin=2.0, end=2.1, outcome=Outcome.OK)

@@ -15,6 +15,7 @@ from shoal.node.edge.builtin_images import programs, small_images, tools
 from shoal.node.edge.builtin_images.root_trees import MountableRootFileSystem, builtin_root_file_system
 from shoal.node.errors import Failed, Unavailable
 from shoal.node.runtime import catalogue
+from tests.support.choice import one_in
 from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.slow
@@ -92,7 +93,7 @@ def run(tree: MountableRootFileSystem, folder: Path, script: str) -> str:
     return done.stdout
 
 
-@pytest.mark.parametrize("image", catalogue.built_in_image_names())
+@pytest.mark.parametrize("image", one_in(3, catalogue.built_in_image_names()))
 async def test_every_image_says_that_it_is_not_the_original(image: str, cache: Path, folder: Path) -> None:
     said = run(await tree_of(image, cache), folder, ". /etc/os-release; echo $PRETTY_NAME")
     assert said == f"Shoal's own small image {image}\n"
@@ -236,6 +237,7 @@ def environment(folder: Path) -> Path:
     return folder / "venv/bin/python"
 
 
+@pytest.mark.long
 async def test_the_packages_of_an_environment_import_read_only(
     cache: Path, tmp_path: Path, folder: Path
 ) -> None:

@@ -85,6 +85,7 @@ def test_crun_makes_the_namespaces_where_only_it_may(tmp_path: Path, namespaces:
     assert "left: ['keeper.log']" in said
 
 
+@pytest.mark.long
 def test_the_error_of_crun_is_passed_on(tmp_path: Path, namespaces: None, crun: str) -> None:
     (tmp_path / "crun").write_text("#!/bin/sh\necho cgroups in hybrid mode not supported >&2; exit 1")
     (tmp_path / "crun").chmod(0o755)

@@ -9,6 +9,7 @@ import pytest
 
 import shoal
 from tests.shoal.simulator.kernel.conftest import printed
+from tests.support.choice import one_in
 
 pytestmark = pytest.mark.slow
 
@@ -110,7 +111,7 @@ def shared(jails: None) -> Iterator[shoal.Container]:
         yield swarm.run("box", image="python")
 
 
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.parametrize("case", one_in(4, CASES))
 def test_a_thread_waits_for_another(shared: shoal.Container, case: str) -> None:
     assert 0.0049 < float(printed(shared, WAITS, *CASES[case])) < 0.15
 
