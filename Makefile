@@ -36,14 +36,17 @@ else
 	@$(call with_system_packages,$(ORDINARY_TESTS))
 endif
 
+# The real engines mostly wait, so they run beside the first phase. In the background they miss Ctrl-C, hence the trap.
+REAL_ENGINES = if [ "$$(id -u)" = 0 ]; then make --keep-going differential compose-test; \
+	else echo "Left out, because only root can start real Docker engines: make differential compose-test"; fi
 test-all: dev ## run all tests: also the long ones and, as root, real engines; one area: make test-all ONLY=tests/shoal/guest
 ifdef ONLY
 	@$(call in_two_phases,$(ONLY))
 else
-	@failed=0; ($(call in_two_phases)) || failed=1; \
-	if [ "$$(id -u)" = 0 ]; then make --keep-going differential compose-test || failed=1; \
-	else echo "Left out, because only root can start real Docker engines: make differential compose-test"; fi; \
-	exit $$failed
+	@mkdir -p build; trap "kill 0" INT; failed=0; ($(REAL_ENGINES)) >build/real-engines.log 2>&1 & engines=$$!; \
+	$(PYTEST) $(SIDE_BY_SIDE) 3 -m "not alone" || failed=1; \
+	wait $$engines || failed=1; cat build/real-engines.log; \
+	$(PYTEST) $(SIDE_BY_SIDE) 2 -m alone || failed=1; exit $$failed
 endif
 
 ROOTLESS_TESTS := tests/e2e/test_try*.py tests/e2e/test_private_copies.py tests/shoal/guest tests/e2e/test_gallery.py

@@ -1,6 +1,7 @@
 """Each case of examples/gallery fails in one form and passes in the other, for the reason that it names.
 
-Each is played live, and in the guest kernel. SHOAL_GALLERY_RUNS=10 plays each form ten times.
+Each is played live, and some also in the guest kernel, where a failure costs minutes of CPU time.
+SHOAL_GALLERY_RUNS=1 plays each form in both engines, and a higher number plays it with that many seeds.
 """
 
 from __future__ import annotations
@@ -23,6 +24,12 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1200)]
 
 GALLERY = Path(__file__).parents[2] / "examples/gallery"
 LOST = re.compile(r"[1-9][\d,]* of [\d,]+ confirmed writes? (were|was) lost")
+RUNS = int(os.environ.get("SHOAL_GALLERY_RUNS", "0"))
+ALWAYS_IN_THE_GUEST = (
+    "test_a_power_failure_loses_no_synced_write",
+    "test_a_member_of_etcd_that_is_cut_off_gives_no_linearizable_read",
+    "test_keepalived_has_two_masters_only_under_a_partition",
+)
 
 
 @pytest.fixture(scope="module")
@@ -42,9 +49,9 @@ def laptop(further_ids, docker_cli, crun):
             delete_cluster_directory(terminal.layers)  # some files belong to subordinate ids
 
 
-@pytest.fixture(params=["play", "sim"])
-def engine(request):
-    return request.param
+def pytest_generate_tests(metafunc):
+    uses_guest = RUNS or metafunc.function.__name__ in ALWAYS_IN_THE_GUEST
+    metafunc.parametrize("engine", ["play", "sim"] if uses_guest else ["play"])
 
 
 @pytest.fixture
@@ -54,7 +61,7 @@ def disks(engine, request):
         request.getfixturevalue("fuse")
 
 
-@pytest.fixture(params=range(int(os.environ.get("SHOAL_GALLERY_RUNS", "1"))))
+@pytest.fixture(params=range(RUNS or 1))
 def play(laptop, engine, request):
     """Plays a scenario, and returns its result. The system alone must decide the verdict."""
     if engine == "sim":

@@ -1,4 +1,4 @@
-"""Every example and every incident on a real cluster, as the command plays them: the story is the same.
+"""Every example and some incidents on a real cluster, as the command plays them: the story is the same.
 
 What the simulated world makes of them is in tests/shoal/scenario/test_examples.py and
 tests/shoal/scenario/incidents.
@@ -57,11 +57,11 @@ def plays() -> Iterator[Play]:
         scenario = load(file)
         if not scenario.chaos:  # by chance, one of these can fail: finding that is its purpose
             yield Play(file.stem, ("play", str(file)), lasting(scenario))
-    for name in names():
+    for name in names()[::4]:  # test_incident_pages.py makes and fixes each on a real cluster
         found = incident(name)
         run = ("incident", "run", name, "--live")
         yield Play(f"{name}, as it was", run, lasting(found.faulty))
-        if name == names()[0]:  # test_incident_pages.py tries the fix of each on a real cluster
+        if name == names()[0]:
             yield Play(f"{name}, fixed", (*run, "--fixed"), lasting(found.fixed))
 
 

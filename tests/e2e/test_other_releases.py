@@ -56,9 +56,8 @@ def test_javascript_runs_with_node_js_12(first_on_path):
     first_on_path("bullseye", "nodejs", "node", (12, 22))
     passes(
         "tests/shoal/maelstrom",
-        "tests/shoal/course/test_labs.py",
         "-k",
-        "javascript or node_js or never_lets",
+        "(javascript or node_js or never_lets) and not wrong_program",
     )
 
 

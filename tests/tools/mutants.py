@@ -3,12 +3,14 @@
     python -m tests.tools.mutants 11 14          # with seed 0
     python -m tests.tools.mutants 11 --seeds 8   # a mutant survives only if it passes all eight
 
+The exit code is 1 unless the notes.md of each lab lists exactly the mutants that survive.
 mutmut and Cosmic Ray drive a test runner, and neither deletes a statement nor moves a save.
 """
 
 import argparse
 import ast
 import copy
+import sys
 import tempfile
 from functools import partial
 from pathlib import Path
@@ -79,11 +81,16 @@ def loses(lab, seeds, text):
     return ""
 
 
-def grades(lab, seeds=(0,), only="", part=slice(None)):
+def grades(lab, seeds=(0,), only=""):
     """Yield the name of each mutant of a lab, and the run in which it loses points, or ""."""
     found = mutants((find(lab) / "solution/main.py").read_text())
-    found = {name: text for name, text in list(found.items())[part] if only in name}
+    found = {name: text for name, text in found.items() if only in name}
     yield from zip(found, play_seeds(partial(loses, lab, seeds), found.values()), strict=True)
+
+
+def agrees_with_notes(lab, name, run):
+    """Return whether the lab's notes list this mutant if and only if it keeps all points."""
+    return bool(run) != (f"* {name}" in (find(lab) / "notes.md").read_text())
 
 
 if __name__ == "__main__":
@@ -92,9 +99,13 @@ if __name__ == "__main__":
     parser.add_argument("--seeds", type=int, default=1)
     parser.add_argument("--only", default="", help="a part of the names of the mutants")
     options = parser.parse_args()
+    disagreements = []
     for lab in options.labs:
         lost = []
         for name, run in grades(lab, range(options.seeds), options.only):
             lost.append(bool(run))
+            if not agrees_with_notes(lab, name, run):
+                disagreements.append(f"{lab}: notes.md is wrong about {name}")
             print(f"{lab}  {run.removeprefix('lab replay ') or 'SURVIVES':34}{name}", flush=True)
         print(f"{lab}: {sum(lost)} of {len(lost)} mutants lose points")
+    sys.exit("\n".join(disagreements) or 0)

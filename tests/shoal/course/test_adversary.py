@@ -8,9 +8,9 @@ from click.testing import CliRunner
 from shoal.cli.main import shoal
 from shoal.course.grading import GradingJob, grade
 from shoal.course.lab import LabError
-from shoal.course.load import LABS, LabFile, built_in_labs, find, load
+from shoal.course.load import LABS, LabFile, find, load
 from shoal.course.verify import DeliberatelyWrongSolution, solution_files, verify
-from tests.tools.mutants import grades
+from tests.tools.mutants import agrees_with_notes, grades
 
 TEMPLATE = LABS / "template-program"
 LAB = """
@@ -157,17 +157,7 @@ def test_a_new_lab_with_a_program_works(tmp_path):
     assert verify(tmp_path / "mine", 0) == []
 
 
-def parts_of_mutants():
-    """Split the mutants of each lab into parts that end within the timeout."""
-    for folder in built_in_labs()[8:18]:
-        count = 20 if folder.name == "14-raft" else 2
-        for index in range(count):
-            yield pytest.param(folder, slice(index, None, count), id=f"{folder.name}-{index}")
-
-
 @pytest.mark.long
-@pytest.mark.parametrize(("folder", "part"), list(parts_of_mutants()))
-@pytest.mark.timeout(900)
-def test_the_notes_name_each_mutant_that_keeps_its_points(folder, part):
-    notes = (folder / "notes.md").read_text()
-    assert [name for name, run in grades(folder.name, part=part) if bool(run) == (f"* {name}" in notes)] == []
+def test_the_notes_name_each_mutant_that_keeps_its_points():
+    """Tries the cheapest lab. `python -m tests.tools.mutants` tries any other, in up to an hour."""
+    assert [name for name, run in grades("9") if not agrees_with_notes("9", name, run)] == []

@@ -46,12 +46,11 @@ def test_each_answer_gets_its_grade_with_every_hidden_fault(seed: int, docker_cl
     assert verify(find("8"), seed) == []
 
 
-@pytest.mark.parametrize("name", [*NAMES[8:13], *NAMES[14:18]])
+@pytest.mark.parametrize("name", NAMES[8:18])
 @pytest.mark.long
-@pytest.mark.timeout(900)  # grades every wrong answer of a lab, which takes minutes of CPU time
 def test_each_program_gets_its_grade(name: str) -> None:
-    """Lab 14 has too many planted mistakes for one test: see test_programs.py."""
-    assert verify(find(name), 0) == []
+    """Only the first lab has its mistakes graded whole. test_programs.py plays those of the others."""
+    assert verify(find(name), 0, only_solution=name != NAMES[8]) == []
 
 
 @pytest.mark.parametrize(

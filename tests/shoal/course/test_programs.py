@@ -13,14 +13,18 @@ from shoal.course.load import LABS, built_in_labs, find, load
 from shoal.course.program_checks import StudentProgramChecker
 from shoal.course.student_program import jail_limits, prepare_program_invocation
 from shoal.course.submissions import write_files
-from shoal.course.verify import solution_files, verify, wrong_answers
+from shoal.course.verify import solution_files, wrong_answers
 from tests.support.choice import one_in, sampled
 
 pytestmark = pytest.mark.slow
 
 RIGHT = Path(__file__).with_name("right")
 RAFT = find("14")
-MISTAKES = wrong_answers(RAFT)
+MISTAKES = {
+    f"{folder.name}: {name}": (folder, wrong)
+    for folder in built_in_labs()[9:18]
+    for name, wrong in wrong_answers(folder).items()
+}
 
 
 def lost_by(lab: str, name: str, text: str) -> str:
@@ -33,24 +37,29 @@ def lost_by(lab: str, name: str, text: str) -> str:
 
 
 @pytest.mark.parametrize(
-    "name", sampled(MISTAKES, "votes of earlier terms count", "a client waits for an index")
+    "name", sampled(MISTAKES, "14-raft: votes of earlier terms count", "14-raft: a client waits for an index")
 )
-def test_each_broken_rule_of_raft_gets_its_reason(name: str, tmp_path: Path) -> None:
-    """Plays only the runs that have the reason. `shoal lab verify 14` plays all, which takes minutes."""
-    wrong, lab = MISTAKES[name], load(RAFT).parse_with_seed(0)
-    (check,) = (check for check in lab.checks if check.name in wrong.loses)
-    conditions = [
-        condition
+def test_each_planted_mistake_gets_its_reason(name: str, tmp_path: Path) -> None:
+    """Plays only the runs that can give the reason. `shoal lab verify` plays all, which takes minutes."""
+    folder, wrong = MISTAKES[name]
+    lab = load(folder).parse_with_seed(0)
+    lost = [replace(check, needs=(), after=()) for check in lab.checks if check.name in wrong.loses]
+    with_reason = [
+        replace(check, conditions=(condition,))
+        for check in lost
         for condition in check.conditions
-        if wrong.says in f"{condition.hint} {lab.runs[condition.run]} {lab.silent}"
+        if wrong.says in f"{condition.why} {condition.hint} {lab.runs[condition.run]} {lab.silent}"
     ]
-    lab = replace(lab, checks=(replace(check, needs=(), conditions=tuple(conditions)),))
-    write_files(solution_files(RAFT, 0, wrong), tmp_path / "app")
-    checks = StudentProgramChecker(
+    write_files(solution_files(folder, 0, wrong), tmp_path / "app")
+    checker = StudentProgramChecker(
         {0: lab}, prepare_program_invocation(tmp_path / "app" / "main.py"), jail_limits()
     )
-    (mark,) = run_lab_checks(lab, {}, checks.check_condition)
-    assert wrong.says in mark.student_feedback()
+    marks = (
+        mark
+        for check in with_reason or lost  # a workload words its own reasons
+        for mark in run_lab_checks(replace(lab, checks=(check,)), {}, checker.check_condition)
+    )
+    assert any(wrong.says in mark.student_feedback() for mark in marks)
 
 
 def test_each_case_of_raft_is_played_with_three_and_with_five_nodes() -> None:
@@ -67,11 +76,6 @@ def test_each_case_of_raft_is_played_with_three_and_with_five_nodes() -> None:
         **{name: {3} for name in ("search-election", "search-requests")},
         **{name: {5} for name in ("pairs", "early-apply", "old-matches", "new-matches", "everything")},
     }
-
-
-@pytest.mark.long
-def test_the_solution_of_raft_gets_full_points() -> None:
-    assert verify(RAFT, 0, only_solution=True) == []
 
 
 @pytest.mark.long
