@@ -100,9 +100,15 @@ def test_checksums_survive_watch_delay_loss_partition_and_heal(
     docker(1, "run", "-d", "--name", "sender", "--network", "app", *program[:3], SEND, *targets)
     goes_on()
 
-    run("capture", "all", "-w", str(tmp_path / "all.pcapng"), "--for", "300ms")
-    with PcapNgReader(str(tmp_path / "all.pcapng")) as packets:
-        sizes = [packet[IP].len for _, packet in zip(range(1000), packets, strict=False) if TCP in packet]
+    def captured_sizes() -> list[int]:
+        (file := tmp_path / "all.pcapng").unlink(missing_ok=True)
+        run("capture", "all", "-w", str(file), "--for", "300ms")
+        with PcapNgReader(str(file)) as packets:
+            return [packet[IP].len for _, packet in zip(range(1000), packets, strict=False) if TCP in packet]
+
+    sizes: list[int] = []
+    # On a busy machine, the sender may not run at all during a capture.
+    wait_until(lambda: sizes.extend(captured_sizes()) or bool(sizes), why="no capture has a segment")
     assert 1400 < max(sizes) <= 1500, "a capture shows the frames of a wire"
 
     for fault in (
