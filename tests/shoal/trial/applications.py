@@ -6,6 +6,7 @@ import signal
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from functools import partial
+from weakref import WeakKeyDictionary
 
 from shoal.node.programs.resolve import NameNotResolved, address_of
 from tests.shoal.trial.simulated import Service, SimulatedProject, now
@@ -15,6 +16,8 @@ WORK_S = 0.002
 UNREAD = b"\x01\xf2\xf3\xf4 "
 """Begins each message of a protocol that Shoal cannot read."""
 _numbers = itertools.count(10**6)
+_received = WeakKeyDictionary()
+"""What each stream has received after its last line."""
 
 
 def new_name():
@@ -22,12 +25,13 @@ def new_name():
 
 
 async def read_line(stream):
-    line = b""
-    while not line.endswith(b"\r\n"):
-        if not (byte := await stream.read(1)):
+    received = _received.pop(stream, b"")
+    while b"\r\n" not in received:
+        if not (more := await stream.read()):
             raise ConnectionResetError
-        line += byte
-    return line[:-2]
+        received += more
+    line, _, _received[stream] = received.partition(b"\r\n")
+    return line
 
 
 async def serve(process, port, handle, ended, *beside):
