@@ -16,7 +16,9 @@ PYTEST = $(PYTHON_HERE) -m pytest $(OUR_TESTS) $(if $(CI),--durations=10)
 # pytest exits with 5 if it selects no test, which one of the two phases may do.
 in_two_phases = $(PYTEST) $(SIDE_BY_SIDE) 3 -m "not alone $2" $1; first=$$?; $(PYTEST) -m "alone $2" $1; \
 	case $$first,$$? in 0,0 | 0,5 | 5,0) true ;; *) false ;; esac
-ORDINARY_TESTS = $(call in_two_phases,$(or $(ONLY),--ignore tests/checks),and not long)
+# `make check` runs the first folder, and a step of CI the second.
+CHECKED_ELSEWHERE := --ignore tests/checks --ignore tests/promises
+ORDINARY_TESTS = $(call in_two_phases,$(or $(ONLY),$(CHECKED_ELSEWHERE)),and not long)
 # Offers to install missing system packages, runs $1, and says what was left out, also if $1 has failed.
 with_system_packages = $(PYTHON_HERE) requirements/system.py offer || exit; ($1); status=$$?; \
 	$(PYTHON_HERE) requirements/system.py report && exit $$status
@@ -55,7 +57,7 @@ test-rootless: dev ## run the long tests of `shoal try`, the guest kernel and th
 	@$(call in_two_phases,$(or $(ONLY),$(ROOTLESS_TESTS)))
 
 quick: dev ## run the quick tests, in about two minutes
-	@$(PYTHON_HERE) -m pytest $(OUR_TESTS) $(SIDE_BY_SIDE) 2 -m "not (slow or long or alone)" --ignore tests/checks $(ARGS)
+	@$(PYTHON_HERE) -m pytest $(OUR_TESTS) $(SIDE_BY_SIDE) 2 -m "not (slow or long or alone)" $(CHECKED_ELSEWHERE) $(ARGS)
 
 coverage: PYTEST = .venv/bin/coverage run -m pytest $(OUR_TESTS)
 coverage: dev ## measure which lines `make test` runs; only some tests: make coverage ONLY=tests/shoal/judge
