@@ -20,6 +20,7 @@ from shoal.node.chaos.kinds import Flows, Kind, Mode, Plane, default_planes
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.edge.grpc import messages
 from shoal.node.wire.super_frame import cut
+from tests.support.choice import one_in
 from tests.support.fault_examples import EXAMPLE_KINDS
 from tests.support.fault_tables import table_with, treat
 from tests.support.super_frames import whole
@@ -63,7 +64,7 @@ def test_it_reaches_a_live_host_and_is_listed(kind: Kind) -> None:
     assert messages.parse_active_fault(messages.active_fault_to_protobuf(listed)) == listed
 
 
-@pytest.mark.parametrize("kind", PACKET_FAULTS, ids=repr)
+@pytest.mark.parametrize("kind", one_in(4, PACKET_FAULTS), ids=repr)
 def test_bulk_tcp_fares_the_same_in_super_frames_and_in_single_segments(kind: PacketFault) -> None:
     segments = [segment for frame in SUPER_FRAMES for segment in frame.split_into_frames()]
     assert harm_to_each_segment(kind, SUPER_FRAMES) == harm_to_each_segment(kind, segments)

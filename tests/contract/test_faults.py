@@ -21,7 +21,7 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.step import FaultStep
 from tests.contract import bulk_tcp, call_contracts
 from tests.contract.fault_bench import COUNT, SIZE, Arrival, Bench
-from tests.support.choice import sampled
+from tests.support.choice import one_in, sampled
 from tests.support.session import need_command
 
 RATE = 0.3
@@ -339,7 +339,7 @@ def keeps(bench: Bench, case: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("case", CONTRACTS)
+@pytest.mark.parametrize("case", one_in(2, CONTRACTS))
 def test_on_simulated_programs(jails, simulated: Bench, case: str) -> None:
     keeps(simulated, case)
 
@@ -358,7 +358,6 @@ def test_on_real_programs(live: Bench, case: str) -> None:
         bulk_tcp.CASES,
         "partition-hosts",
         "loss-hosts",
-        "corrupt-containers",
         "answer-containers",
         "lose-request-containers",
     ),

@@ -89,6 +89,7 @@ def test_exit_codes_are_dockers(docker: Docker) -> None:
     assert "nginx" in unknown.err
 
 
+@pytest.mark.long
 def test_logs_top_stop_and_ps(docker: Docker) -> None:
     docker(
         "node-2",
@@ -112,6 +113,7 @@ def test_logs_top_stop_and_ps(docker: Docker) -> None:
     assert docker("node-2", "rm", "-f", "chatty").code == 0
 
 
+@pytest.mark.long
 def test_nginx_stops_without_being_killed(docker: Docker) -> None:
     docker("node-2", "run", "-d", "--name", "polite", "nginx")
     # PID 1 ignores a signal until it has installed its handler.

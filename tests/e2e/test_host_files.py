@@ -9,6 +9,7 @@ import pytest
 from shoal.cluster.record import require_running_cluster
 
 
+@pytest.mark.long
 def test_the_socket_is_that_of_the_own_host_by_any_of_its_paths(real, cluster):
     other = require_running_cluster(cluster.name).node_by_name("node-1").config.socket_path
     mounts = ("-v", "/var/run/docker.sock:/a:ro", "-v", f"{other}:/b", "-v", "/var/run:/c")

@@ -56,6 +56,7 @@ def test_a_level_chooses_what_is_shown_and_what_is_written(engine: Callable[[str
     assert " info log.level node=node-2 level_from=info level_to=debug\n" in text
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("cluster")
 def test_a_fault_and_its_end_are_told() -> None:
     done = CliRunner().invoke(

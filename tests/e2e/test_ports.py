@@ -57,6 +57,7 @@ def first_page(cluster: Cluster, port: int) -> str:
     return pages[0]
 
 
+@pytest.mark.long
 def test_a_published_port_answers_the_machine_itself(cluster: Cluster, docker: Docker) -> None:
     try:
         assert docker("node-1", "run", "-d", "--name", "site", "-p", "18080:80", "nginx").code == 0
@@ -113,6 +114,7 @@ def test_the_same_port_twice_is_refused_in_docker_s_words(cluster: Cluster, dock
         docker("node-1", "rm", "-f", "one", "two")
 
 
+@pytest.mark.long
 def test_one_port_on_two_addresses_of_the_host(cluster: Cluster, docker: Docker) -> None:
     lan = cluster.nodes[0].config.lan_address.partition("/")[0]
     try:

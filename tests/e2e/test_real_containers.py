@@ -77,6 +77,7 @@ def test_init_is_process_1_and_passes_signals_on(real: Docker) -> None:
     real("node-1", "rm", "e2e-init")
 
 
+@pytest.mark.long
 def test_containers_can_share_their_processes(real: Docker) -> None:
     need_command("ps", "procps")
     real("node-1", "run", "-d", "--name", "e2e-shown", "host", "sleep", "1000")
@@ -102,6 +103,7 @@ def test_a_fork_bomb_leaves_the_others_working(real: Docker) -> None:
     assert real("node-1", "rm", "-f", "e2e-bomb", "e2e-calm").code == 0
 
 
+@pytest.mark.long
 def test_inspect_shows_what_is_left_of_the_options(real: Docker) -> None:
     done = real(
         "node-1", "create", "--name", "e2e-left", "-m", "100m", "--cap-add", "CAP_NET_ADMIN", "host", "true"
@@ -176,6 +178,7 @@ def test_commands_that_cannot_run_say_why(real: Docker) -> None:
     real("node-1", "rm", "-f", "e2e-main")
 
 
+@pytest.mark.long
 def test_files_go_into_a_volume_before_the_first_start(real: Docker, tmp_path: Path) -> None:
     (tmp_path / "words").write_text("hello\n")
     real("node-1", "create", "--name", "e2e-early", "-v", "/data/new", "host", "cat", "/data/new/words")
@@ -243,6 +246,7 @@ def test_many_changed_files_are_listed(real: Docker) -> None:
     real("node-1", "rm", "e2e-many")
 
 
+@pytest.mark.long
 def test_diff_lists_changes_of_content_and_mode_but_no_file_that_was_only_opened(real: Docker) -> None:
     script = ": >>/etc/group; echo >>/etc/passwd; chmod 700 /home"
     assert real("node-1", "run", "--name", "e2e-opened", "host", "sh", "-c", script).code == 0

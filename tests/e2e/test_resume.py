@@ -76,16 +76,17 @@ ENDINGS = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("options", "ending"),
     [
         ("--simulated", "crash"),
-        pytest.param("", "stop", marks=long),
-        pytest.param("--simulated", "stop", marks=long),
-        pytest.param("--seed 7", "crash", marks=long),
-        pytest.param("--etcd-members 3", "shutdown", marks=long),
-        pytest.param("--etcd-members 3 --insecure", "stop", marks=long),
-        pytest.param("--no-swarm", "crash", marks=long),
+        ("", "stop"),
+        ("--simulated", "stop"),
+        ("--seed 7", "crash"),
+        ("--etcd-members 3", "shutdown"),
+        ("--etcd-members 3 --insecure", "stop"),
+        ("--no-swarm", "crash"),
     ],
 )
 def test_everything_is_back_after(options, ending, user):

@@ -91,6 +91,7 @@ async def test_a_change_after_etcd_was_killed_is_unavailable_not_unknown(
         await store.get("a")
 
 
+@pytest.mark.long
 async def test_a_call_succeeds_soon_after_etcd_is_back(etcd: EtcdProcess, store: EtcdStore) -> None:
     await store.commit(put("a", b"kept"))
     etcd.kill()

@@ -35,6 +35,7 @@ def put(key: str, value: str = "x") -> Transaction:
     return Transaction((absent(key),), (Put(key, value.encode()),))
 
 
+@pytest.mark.long
 async def test_etcd_is_killed_under_an_open_watch_and_no_event_is_lost_or_seen_twice(
     etcd: EtcdProcess,
 ) -> None:

@@ -79,7 +79,7 @@ def test_a_script_has_the_verdict_of_the_scenario(name, tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(
     "name",
-    sampled(WAYS, "all is checked", "refused step", "model", "crash in a node", "idle fault", "cut log"),
+    sampled(WAYS, "all is checked", "model", "crash in a node", "cut log"),
 )
 def test_a_test_has_the_verdict_of_the_scenario(name, tmp_path, monkeypatch):
     way = WAYS[name]

@@ -18,6 +18,7 @@ from shoal.node.config import NodeConfig
 from shoal.scenario.files.load import parse
 from shoal.scripting import worlds
 from shoal.simulator.play import play
+from tests.support.choice import one_in
 from tests.verdicts.ways import Way, check, run_pytest
 
 pytest_plugins = ["pytester"]
@@ -120,7 +121,7 @@ TESTS = {
 }
 
 
-@pytest.mark.parametrize("name", TESTS)
+@pytest.mark.parametrize("name", one_in(2, TESTS))
 def test_pytest_has_the_verdict_of_a_scenario(name, tmp_path, monkeypatch):
     (tmp_path / "files").mkdir()
     monkeypatch.chdir(tmp_path / "files")

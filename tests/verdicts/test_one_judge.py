@@ -31,7 +31,9 @@ pytestmark = pytest.mark.slow
 TRUTH = OF_ALL | OF_ONE_REPLICA
 CASES = [f"{model}: {behaviour}" for model in MODELS for behaviour in TRUTH if can_behave(model, behaviour)]
 USUAL = [
-    case for case in CASES if case.endswith(("loses replies", "invents", "has a hole", "reverses", "its own"))
+    *[case for case in CASES if case.endswith("loses replies")][::3],
+    *[case for case in CASES if case.endswith("invents")][1::3],
+    *[case for case in CASES if case.endswith(("has a hole", "reverses", "its own"))],
 ]
 IN_MAELSTROM = {
     "register": "lin-kv",

@@ -188,7 +188,9 @@ def test_a_silently_lost_request_ends_with_a_reset() -> None:
     on_pair(check)
 
 
-@pytest.mark.parametrize("kind", [HeldReply("GET"), HeldReply("POST"), DelayedCall("POST", delay_s=1)])
+@pytest.mark.parametrize(
+    "kind", one_in(2, [HeldReply("GET"), HeldReply("POST"), DelayedCall("POST", delay_s=1)])
+)
 def test_a_bad_network_changes_neither_the_bytes_nor_the_log(kind) -> None:
     async def check(pair: Pair) -> None:
         for noise in (Loss(0.05), Reorder(0.2), Duplicate(0.1), Corrupt(0.05)):

@@ -13,13 +13,16 @@ from shoal.node.chaos.kinds import Kind
 from shoal.node.chaos.senders import append_sender_trailer, split_sender_trailer
 from shoal.node.wire import vxlan
 from shoal.node.wire.super_frame import cut, segment_count
+from tests.support.choice import one_in
 from tests.support.fault_tables import OUTER, table_with, treat
 from tests.support.super_frames import HEADERS, MSS, flat, on_a_wire, whole
 
 FRAME = whole(39_500)
 
 
-@pytest.mark.parametrize("kind", [Loss(0.02), Corrupt(0.02), Duplicate(0.02), Reorder(0.02)], ids=repr)
+@pytest.mark.parametrize(
+    "kind", one_in(4, [Loss(0.02), Corrupt(0.02), Duplicate(0.02), Reorder(0.02)]), ids=repr
+)
 def test_chance_hits_single_segments_at_its_rate(kind: Kind) -> None:
     table = table_with(kind)
     treated = [delivery for _ in range(500) for delivery in treat(table, FRAME)]

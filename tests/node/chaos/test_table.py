@@ -121,6 +121,7 @@ def test_dropping_beats_rejecting_whichever_came_first(modes: list[Mode]) -> Non
     )
 
 
+@pytest.mark.long
 @given(
     st.lists(injections, max_size=8), st.sampled_from(Plane), st.sampled_from(WAYS), st.sampled_from(NODES)
 )
@@ -172,6 +173,7 @@ def test_groups_that_make_no_sense_are_refused_in_words() -> None:
 # -- their end ------------------------------------------------------------------------------------
 
 
+@pytest.mark.long
 @given(st.lists(injections, min_size=1, max_size=8), st.floats(0, 2 * FAULT_S_MAX))
 def test_every_fault_ends_by_itself_at_its_end(asked: list[FaultInjectionRequest], later: float) -> None:
     faults = table()

@@ -206,6 +206,7 @@ def test_an_announcement_is_no_loss_to_those_who_may_not_hear_it() -> None:
     assert node.lawful()
 
 
+@pytest.mark.long
 def test_two_that_answer_each_other_for_ever_end_in_the_work_list_not_in_the_stack() -> None:
     node = Node("127.0.0.2")
     ports: dict[int, Port] = {}

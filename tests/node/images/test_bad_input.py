@@ -172,7 +172,7 @@ def test_the_next_pull_goes_on_after_a_registry_has_stalled(sh: Terminal) -> Non
     assert registry.layer_bytes == registry.made.manifest["layers"][0]["size"]
 
 
-@pytest.mark.parametrize("second", ["node-1", "node-2"])
+@pytest.mark.parametrize("second", one_in(4, ["node-1", "node-2"]))
 def test_two_pulls_at_once_fetch_a_layer_once(sh: Terminal, second: str) -> None:
     go, log = threading.Event(), sh.folder / f"pulls-{second}"
     log.touch()

@@ -203,6 +203,7 @@ def test_load_warns_of_an_image_that_sees_the_machine(sh: Terminal, build: Build
     assert "Warning" not in sh("docker save base | docker load")
 
 
+@pytest.mark.long
 def test_a_space_may_stand_before_the_name_of_a_heredoc(sh: Terminal, build: Build) -> None:
     build("FROM base\nRUN cat << EOF > /a\nhi\nEOF\nCOPY << 'B' /b\n$b\nB\nRUN echo $(( (1 << 2) << 1 )) >/c")
     assert sh("docker run --rm built cat /a /b /c") == "hi\n$b\n8"

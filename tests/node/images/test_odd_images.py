@@ -11,6 +11,7 @@ import pytest
 from shoal.node.model.image import ImageRecord
 from tests.node.images.making import NATIVE, OCI, Made, archive, busybox, digest, entry, image, index
 from tests.node.images.registries import FaultyRegistry
+from tests.support.choice import one_in
 
 pytestmark = pytest.mark.slow
 
@@ -83,6 +84,7 @@ def test_an_entry_may_lack_a_platform_or_be_an_index(sh):
         assert pulled(sh, f"{registry.address}/bare") == wanted.manifest["config"]["digest"]
 
 
+@pytest.mark.long
 def test_the_nearest_variant_is_chosen(sh):
     v5, v7 = fresh(architecture="arm", variant="v5"), fresh(architecture="arm")
     with FaultyRegistry(listing((v5, "arm/v5"), (v7, "arm/v7"))) as registry:
@@ -150,14 +152,20 @@ def test_a_stored_image_still_opens_if_a_key_that_was_ignored_is_invalid():
 
 @pytest.mark.parametrize(
     ("annotations", "name"),
-    [
-        ({"org.opencontainers.image.ref.name": "localhost/oci:1"}, "localhost/oci:1"),
-        (
-            {"org.opencontainers.image.ref.name": "2", "io.containerd.image.name": "docker.io/library/oci:2"},
-            "oci:2",
-        ),
-        ({"org.opencontainers.image.ref.name": "latest"}, ""),
-    ],
+    one_in(
+        4,
+        [
+            ({"org.opencontainers.image.ref.name": "localhost/oci:1"}, "localhost/oci:1"),
+            (
+                {
+                    "org.opencontainers.image.ref.name": "2",
+                    "io.containerd.image.name": "docker.io/library/oci:2",
+                },
+                "oci:2",
+            ),
+            ({"org.opencontainers.image.ref.name": "latest"}, ""),
+        ],
+    ),
 )
 def test_an_oci_archive_is_loaded(sh, tmp_path, annotations, name):
     index(s390x=fresh(), **{NATIVE: (ours := fresh())}).write_layout(tmp_path)

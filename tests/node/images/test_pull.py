@@ -130,6 +130,7 @@ def test_without_a_registry_the_error_says_what_helps(sh: Terminal) -> None:
     assert "nginx:1.27 is not pulled" in sh("docker pull nginx:1.27")
 
 
+@pytest.mark.long
 def test_ports_may_be_written_as_other_builders_do(sh: Terminal, registry: str) -> None:
     config: object = {"ExposedPorts": {"8000-8001/udp": {}, "80/TCP": {}, "http": {}}}
     name = publish(image([busybox()], config), f"{registry}/ports")

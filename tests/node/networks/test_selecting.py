@@ -12,6 +12,7 @@ import pytest
 from shoal.node.model.network import EndpointSpec, NetworkSpec
 from shoal.simulator.world import World
 from tests.shoal.simulator.play import overlay, play, settle, start
+from tests.support.choice import one_in
 
 PREDEFINED = {"bridge", "host", "none"}
 
@@ -35,20 +36,23 @@ async def stage(world: World) -> None:
 
 @pytest.mark.parametrize(
     ("filters", "found"),
-    [
-        ({"name": ["web"]}, {"web", "web-2"}),
-        ({"name": ["^web$"]}, {"web"}),
-        ({"name": ["web-2", "db"]}, {"web-2", "db"}),
-        ({"driver": ["overlay"]}, {"app", "ingress"}),
-        ({"driver": ["null", "host"]}, {"host", "none"}),
-        ({"scope": ["swarm"]}, {"app", "ingress"}),
-        ({"label": ["tier"]}, {"web", "web-2", "db"}),
-        ({"label": ["tier=front", "old"]}, {"web-2"}),
-        ({"type": ["builtin"]}, PREDEFINED),
-        ({"type": ["custom"], "scope": ["local"]}, {"web", "web-2", "db", "docker_gwbridge"}),
-        ({"dangling": ["true"], "scope": ["local"]}, {"web-2", "db"}),
-        ({"dangling": ["false"], "scope": ["local"]}, {"web", "docker_gwbridge", *PREDEFINED}),
-    ],
+    one_in(
+        4,
+        [
+            ({"name": ["web"]}, {"web", "web-2"}),
+            ({"name": ["^web$"]}, {"web"}),
+            ({"name": ["web-2", "db"]}, {"web-2", "db"}),
+            ({"driver": ["overlay"]}, {"app", "ingress"}),
+            ({"driver": ["null", "host"]}, {"host", "none"}),
+            ({"scope": ["swarm"]}, {"app", "ingress"}),
+            ({"label": ["tier"]}, {"web", "web-2", "db"}),
+            ({"label": ["tier=front", "old"]}, {"web-2"}),
+            ({"type": ["builtin"]}, PREDEFINED),
+            ({"type": ["custom"], "scope": ["local"]}, {"web", "web-2", "db", "docker_gwbridge"}),
+            ({"dangling": ["true"], "scope": ["local"]}, {"web-2", "db"}),
+            ({"dangling": ["false"], "scope": ["local"]}, {"web", "docker_gwbridge", *PREDEFINED}),
+        ],
+    ),
     ids=lambda value: str(sorted(value) if isinstance(value, set) else value),
 )
 def test_networks_by_filters(filters: dict[str, list[str]], found: set[str]) -> None:

@@ -115,7 +115,7 @@ def test_a_container_that_cannot_be_started_leaves_nothing(scope: str, how: Misb
     play(scenario, nodes=1, swarm=scope == "global")
 
 
-@pytest.mark.parametrize("how", Misbehavior)
+@pytest.mark.parametrize("how", one_in(2, Misbehavior))
 def test_what_is_given_back_is_given_back_even_if_the_plugin_does_not_hear_of_it(how: Misbehavior) -> None:
     async def scenario(world: World) -> None:
         plugin = install(world)

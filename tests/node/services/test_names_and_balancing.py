@@ -66,6 +66,7 @@ def test_a_service_has_one_address_and_its_tasks_are_found_by_another_name() -> 
     play(scenario)
 
 
+@pytest.mark.long
 def test_requests_reach_all_tasks_in_turn_and_each_sees_the_balancer_of_the_clients_node() -> None:
     async def scenario(world: World) -> None:
         await overlay(world, "app")

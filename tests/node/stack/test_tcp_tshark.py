@@ -107,6 +107,7 @@ def test_tshark_follows_a_conversation_with_losses_to_its_end(tshark: str, tmp_p
     assert sum(int(row["tcp.len"]) for row in rows) >= len(said)
 
 
+@pytest.mark.long
 def test_tshark_understands_refusals_and_resets(tshark: str, tmp_path: Path) -> None:
     link = Link()
     wire = listened(link)

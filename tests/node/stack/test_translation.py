@@ -39,6 +39,7 @@ def checks(made: ipv4.Packet) -> None:
             assert IP(bytes(read))[kind].chksum == stood
 
 
+@pytest.mark.long
 @given(st.sampled_from(LAYERS), payloads, ends)
 def test_checksums_stay_right(layer, data: bytes, end: tuple[bytes, int]) -> None:  # type: ignore[no-untyped-def]
     original = packet(layer(data))
@@ -49,6 +50,7 @@ def test_checksums_stay_right(layer, data: bytes, end: tuple[bytes, int]) -> Non
     assert there_and_back == original
 
 
+@pytest.mark.long
 @given(st.sampled_from(LAYERS), st.binary(min_size=1, max_size=50), ends)
 def test_what_was_broken_stays_broken(layer, data: bytes, end: tuple[bytes, int]) -> None:  # type: ignore[no-untyped-def]
     whole = bytearray(packet(layer(data)).emit())

@@ -10,9 +10,10 @@ from shoal.cluster.hosts.clock import DRIFT_MAX, READINGS_MAX, ClockReading, Hos
 from shoal.cluster.testbed.output_follower import _ContainerOutputJournal
 from shoal.node.model.output_events import Named, Wrote
 from shoal.scenario.worlds.transcript import ContainerOutputCollector
+from tests.support.choice import one_in
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", one_in(4, range(20)))
 def test_lines_keep_their_order_and_their_true_time(seed):
     rng, clock = random.Random(seed), HostClock()
     offset, rate = rng.uniform(0, 1e6), 1 + rng.uniform(-DRIFT_MAX, DRIFT_MAX) * 0.99

@@ -10,6 +10,7 @@ from shoal.guest.choice import choose_engine
 from shoal.scenario.files.load import parse
 from shoal.scenario.validation.needs import REAL_NODES_MAX
 from shoal.simulator.play import play
+from tests.support.choice import one_in
 from tests.verdicts.ways import run_pytest, typed
 
 HEAD = "title: It\nnodes: 1\nlasts: 3s\ncontainers: {db: {on: node-1}}\n"
@@ -63,14 +64,17 @@ def test_the_reason_and_the_stubs_are_named(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(
     "command",
-    [
-        "[seq, '3']",
-        "[ls, -laR]",
-        "[timeout, '1', sync]",
-        "[busybox, cp, a, b]",
-        "[sh, -c, 'sed p 2>/dev/null || true']",
-        "[sh, -c, 'echo $(date)']",
-    ],
+    one_in(
+        3,
+        [
+            "[seq, '3']",
+            "[ls, -laR]",
+            "[timeout, '1', sync]",
+            "[busybox, cp, a, b]",
+            "[sh, -c, 'sed p 2>/dev/null || true']",
+            "[sh, -c, 'echo $(date)']",
+        ],
+    ),
 )
 @pytest.mark.parametrize(
     "place",

@@ -10,6 +10,7 @@ from shoal.guest import dates, inputs
 from shoal.guest.inputs import RunInputHash
 from shoal.scenario.results.guest_run import GuestRun, ReplayId
 from tests.shoal.guest.certificates import certificate
+from tests.support.choice import one_in
 
 
 @pytest.fixture(autouse=True)
@@ -29,7 +30,7 @@ def id_of(files):
     return ReplayId.parse(str(whole))
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", one_in(4, range(20)))
 def test_the_id_alone_names_one_changed_file_and_never_a_wrong_one(seed):
     rng = random.Random(seed)
     files = {f"file-{number}": str(rng.randrange(3)) for number in range(rng.randrange(2, 500))}

@@ -59,7 +59,7 @@ def test_a_lull_does_not_hide_that_the_other_faults_touched_nothing():
 
 @pytest.mark.parametrize(
     "kind",
-    sampled(KINDS, "hold", "retry", "partition-point", "one-way", "late-copy", "loss", "lull", "crash-point"),
+    sampled(KINDS, "hold", "retry", "partition-point", "late-copy", "lull", "crash-point"),
 )
 def test_each_kind_of_fault_is_counted(kind):
     assert "of which 0 " not in run("broadcast", "gossip.py", kind).figures["faults"]

@@ -253,6 +253,7 @@ def test_a_compose_project_live_and_in_the_guest(user, real_programs, command, r
         assert masked_packets(user.folder / "out/run.html")
 
 
+@pytest.mark.long
 def test_try_with_tests_that_print_secrets(user, real_programs):
     user.write_project()
     tests = "sh", "-c", "cat printed; exit 1", user.environment["A_LICENCE"]

@@ -55,15 +55,26 @@ def test_seed_that_cannot_get_past_the_failure_is_undecided(tmp_path, empty_pid)
     assert "give it `restart: always`" not in done.stdout
 
 
-def test_accepted_wrong_answer_waives_its_check(tmp_path):
-    file = scenario_file(tmp_path, "no-sync", installed=False, settle="2s", chaos=SHORT_CHAOS)
-    identity = as_json("sim", file)["failures"][0]["id"]
+@pytest.fixture(scope="module")
+def unsynced(tmp_path_factory):
+    """The scenario of a store that does not sync, and the id of its failure."""
+    folder = tmp_path_factory.mktemp("unsynced")
+    file = scenario_file(folder, "no-sync", installed=False, settle="2s", chaos=SHORT_CHAOS)
+    return file, as_json("sim", file)["failures"][0]["id"]
+
+
+def test_accepted_wrong_answer_waives_its_check(unsynced):
+    file, identity = unsynced
     done = shoal("sim", file, "--accept", identity, "--accept", "exit:db:00000000")
     assert done.returncode == 0
     assert f"waived by --accept {identity}" in done.stdout
     assert "Accepted, but not seen: exit:db:00000000" in done.stdout
+
+
+@pytest.mark.long
+def test_accepted_loss_in_a_power_failure_excuses_no_loss_after_a_kill(tmp_path, unsynced):
     after_a_kill = shoal(
-        "sim", scenario_file(tmp_path, "rewrite-in-place", settle="2s"), *SWEEP, "--accept", identity
+        "sim", scenario_file(tmp_path, "rewrite-in-place", settle="2s"), *SWEEP, "--accept", unsynced[1]
     )
     assert after_a_kill.returncode == 1
 

@@ -23,6 +23,7 @@ def test_server_that_stays_down_ends_the_seed_with_one_finding(tmp_path):
     assert not re.search("[0-9a-f]{64}", output)
 
 
+@pytest.mark.long
 def test_server_that_comes_back_within_settle_gets_its_other_faults(tmp_path):
     result = as_json(
         "sim", scenario_file(tmp_path, "slow-lock", chaos=[{"containers": ["db"], "until": "5s"}])

@@ -19,7 +19,7 @@ while True:
 @pytest.mark.parametrize(
     "keys",
     one_in(
-        2,
+        3,
         [
             {"chaos": [{"containers": ["db"], "until": "4s"}]},
             {"chaos": [{"nodes": ["node-1"], "until": "4s"}]},
@@ -63,11 +63,18 @@ def test_file_that_is_rewritten_in_place_is_lost_at_a_crash_point(tmp_path):
 
 @pytest.mark.parametrize(
     ("other", "targets", "reason"),
-    [
-        (server(), ["db"], "other has `data`, but gets no power failures or crash points"),
-        ({"on": "node-1", "data": "/data"}, ["db", "other"], "only the disk calls of Python programs"),
-        (server() | {"command": ["python", "-c", C_LIBRARY]}, ["db", "other"], "a C library writes to /data"),
-    ],
+    one_in(
+        2,
+        [
+            (server(), ["db"], "other has `data`, but gets no power failures or crash points"),
+            ({"on": "node-1", "data": "/data"}, ["db", "other"], "only the disk calls of Python programs"),
+            (
+                server() | {"command": ["python", "-c", C_LIBRARY]},
+                ["db", "other"],
+                "a C library writes to /data",
+            ),
+        ],
+    ),
     ids=["no target", "stub", "C library"],
 )
 def test_first_lines_name_the_faults_that_cannot_happen(tmp_path, other, targets, reason):

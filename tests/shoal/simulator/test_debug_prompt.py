@@ -58,6 +58,7 @@ def talk(command: list[str], typed: list[str]) -> str:
     return shown.decode().replace("\r\n", "\n")
 
 
+@pytest.mark.long
 def test_a_person_looks_around_at_the_failure_and_debugs_a_program(tmp_path: Path) -> None:
     (tmp_path / "program").mkdir()
     (tmp_path / "program" / "counter.py").write_text(COUNTER)

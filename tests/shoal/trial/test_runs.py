@@ -46,6 +46,7 @@ def test_an_unread_link_of_a_right_application_passes_all_its_experiments():
     assert {"freeze", "slow", "drop everything", "lose replies"} <= {row.fault for row in result.rows}
 
 
+@pytest.mark.long
 def test_copies_report_one_breakage_once():
     project = jobs(worker(keeps_after=(OSError,)))
     result = project.tried("db: kill", "db: new address", "db: long outage", "web*", copies=4, outage_s=4)

@@ -254,6 +254,7 @@ def linked(path: Path) -> Path:
     return path
 
 
+@pytest.mark.long
 async def test_an_interpreter_has_both_names_whatever_the_machine_calls_it(
     cache: Path, tmp_path: Path, folder: Path
 ) -> None:

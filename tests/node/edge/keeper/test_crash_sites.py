@@ -28,6 +28,7 @@ def crash(
     return None
 
 
+@pytest.mark.long
 def test_a_rare_rename_is_hit_as_often_as_a_sync_and_each_point_repeats() -> None:
     calls: list[tuple[Call, str]] = []
     for number in range(8):

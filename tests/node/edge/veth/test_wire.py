@@ -130,6 +130,7 @@ async def carry_a_stream(pair: Pair, address: str = TWO) -> None:
     assert await asyncio.to_thread(receiver.communicate) == ("True\n", None)
 
 
+@pytest.mark.long
 async def test_a_stream_arrives_whole_in_super_frames(pair: Pair) -> None:
     await carry_a_stream(pair)
     assert max(map(len, pair.whole)) > 2 * MTU
@@ -186,6 +187,7 @@ async def test_datagrams_that_a_program_sends_together_are_frames_of_their_own(p
     assert all(frame == rebuilt(frame) for frame in datagrams)
 
 
+@pytest.mark.long
 async def test_a_stream_arrives_through_a_tunnel_of_the_containers(pair: Pair) -> None:
     for container, other, inner in ((pair.one, TWO, "10.77.0.2"), (pair.two, ONE, "10.77.0.3")):
         tunnel = f"ip link add vx type vxlan id 7 remote {other} dstport 8472 dev eth0"

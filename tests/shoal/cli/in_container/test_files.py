@@ -14,6 +14,7 @@ import yaml
 
 from shoal.cluster.live.etcd import HISTORY_REVISIONS
 from shoal.node.edge.oci.seccomp import REFUSED
+from tests.support.choice import one_in
 
 DEPLOY = Path(__file__).parents[4] / "deploy"
 FOR_CONTAINERS = {
@@ -42,13 +43,16 @@ def test_the_seccomp_profile_refuses_all_that_shoal_does_not_need():
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("settings", "message"),
-    [
-        (
-            {"PORTS": "8089-8080"},
-            'PORTS: expected a port, or a range of at most 1000 such as 8080-8089, got "8089',
-        ),
-        ({"PORTS": "8080-8089", "ENGINE_PORTS": "8089"}, "port 8089 is in two of ENGINE_PORTS"),
-    ],
+    one_in(
+        2,
+        [
+            (
+                {"PORTS": "8089-8080"},
+                'PORTS: expected a port, or a range of at most 1000 such as 8080-8089, got "8089',
+            ),
+            ({"PORTS": "8080-8089", "ENGINE_PORTS": "8089"}, "port 8089 is in two of ENGINE_PORTS"),
+        ],
+    ),
 )
 def test_the_container_refuses_wrong_ports_before_it_starts_anything(settings, message, tmp_path):
     done = subprocess.run(

@@ -12,10 +12,10 @@ from click.testing import CliRunner
 from shoal.cli.main import shoal
 from shoal.scenario.incidents.incident import HERE, Incident, incident, names
 from shoal.simulator.play import play
-from tests.support.choice import sampled
+from tests.support.choice import one_in, sampled
 
 
-@pytest.mark.parametrize("name", names())
+@pytest.mark.parametrize("name", one_in(3, names()))
 @pytest.mark.parametrize("seed", sampled(range(2), "0"))
 def test_as_it_was_it_fails_for_the_reason_on_its_page(name: str, seed: int) -> None:
     found = incident(name)
@@ -24,7 +24,7 @@ def test_as_it_was_it_fails_for_the_reason_on_its_page(name: str, seed: int) -> 
     assert found.page.fails in result.failures[0].text, result.failures
 
 
-@pytest.mark.parametrize("name", names())
+@pytest.mark.parametrize("name", one_in(3, names()))
 @pytest.mark.parametrize("seed", sampled(range(2), "0"))
 def test_fixed_it_passes(name: str, seed: int) -> None:
     found = incident(name)

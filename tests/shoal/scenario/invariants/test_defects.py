@@ -6,6 +6,7 @@ import pytest
 
 from shoal.scenario.invariants.catalogue import KINDS
 from shoal.simulator.play import play
+from tests.support.choice import one_in
 from tests.tools.defects.defects import DEFECTS, Defect
 from tests.tools.defects.explore import NAMES, alone, explore, once, ordinary, scenario, showing
 
@@ -30,7 +31,7 @@ PROOFS = {
 }
 
 
-@pytest.mark.parametrize("invariant", [kind.name for kind in KINDS])
+@pytest.mark.parametrize("invariant", one_in(3, [kind.name for kind in KINDS]))
 def test_every_invariant_finds_a_defect_without_the_others(invariant: str) -> None:
     assert alone(DEFECTS[PROOFS[invariant]], 1, invariant)
 

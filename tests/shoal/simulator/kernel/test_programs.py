@@ -53,6 +53,7 @@ def test_threads_talk_to_a_server_on_another_host(play_programs: Play) -> None:
     ]
 
 
+@pytest.mark.long
 def test_the_same_seed_plays_the_same_run(play_programs: Play) -> None:
     first = play_programs(conversation, seed=3)
     assert play_programs(conversation, seed=3) == first
