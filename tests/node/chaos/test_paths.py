@@ -322,7 +322,6 @@ def test_a_rejecting_cut_tells_the_client_on_every_path() -> None:
     play(scenario)
 
 
-@pytest.mark.long
 def test_a_fault_of_the_host_network_spares_what_the_host_passes_on() -> None:
     async def scenario(world: World) -> None:
         paths = [path for path in await warm(world) if path.client == "web" and path.address[:3] == "192"]
