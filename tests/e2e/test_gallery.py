@@ -26,7 +26,6 @@ GALLERY = Path(__file__).parents[2] / "examples/gallery"
 LOST = re.compile(r"[1-9][\d,]* of [\d,]+ confirmed writes? (were|was) lost")
 RUNS = int(os.environ.get("SHOAL_GALLERY_RUNS", "0"))
 ALWAYS_IN_THE_GUEST = (
-    "test_a_power_failure_loses_no_synced_write",
     "test_a_member_of_etcd_that_is_cut_off_gives_no_linearizable_read",
     "test_keepalived_has_two_masters_only_under_a_partition",
 )

@@ -63,7 +63,7 @@ def test_the_imitation_denies_what_the_machine_denies(machine: str) -> None:
 
 def test_a_simulation_finds_the_planted_bug(machine: str) -> None:
     done = run(machine, *SHOAL, "sim", TWO_LEADERS)
-    progress = "Seed 0 has failed", "Looking for the cause"
+    progress = "seed 0 is at ", "Seed 0 has failed", "Looking for the cause"
     warnings = [line for line in done.stderr.splitlines() if not line.startswith(progress)]
     assert (done.returncode, warnings) == (1, [])
     assert "leader of term 1" in done.stdout

@@ -45,7 +45,11 @@ CASES = [
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.parametrize(("kind", "experiment", "how", "verdict"), CASES)
+@pytest.mark.parametrize(
+    ("kind", "experiment", "how", "verdict"),
+    # Beside other tests, the busy machine would make a failed run undecided.
+    [pytest.param(*case, marks=pytest.mark.alone if case[-1] == "failed" else ()) for case in CASES],
+)
 def test_a_saved_finding_fails_only_with_its_mistake(tmp_path, kind, experiment, how, verdict):
     scenario = {
         "title": kind,
