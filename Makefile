@@ -31,7 +31,7 @@ help: ## show this list
 demo: runtime ## take the guided tour; with a pause after each part: make demo ARGS=--step
 	@$(call with_system_packages,.venv/bin/shoal demo $(ARGS))
 
-test: dev ## run the ordinary tests, in about seven minutes and without a network; only some: make test ARGS="tests/node/wire -k vxlan"
+test: dev ## run the ordinary tests, in about five minutes and without a network; only some: make test ARGS="tests/node/wire -k vxlan"
 ifdef ARGS
 	@$(PYTHON_HERE) -m pytest $(OUR_TESTS) $(ARGS)
 else
