@@ -159,5 +159,5 @@ def test_a_new_lab_with_a_program_works(tmp_path):
 
 @pytest.mark.long
 def test_the_notes_name_each_mutant_that_keeps_its_points():
-    """Tries the cheapest lab. `python -m tests.tools.mutants` tries any other, in up to an hour."""
+    """Tries only lab 9. `python -m tests.tools.mutants` tries the others, which takes much longer."""
     assert [name for name, run in grades("9") if not agrees_with_notes("9", name, run)] == []
