@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
@@ -26,3 +27,5 @@ class WorkloadStore:
     name: str
     logins: Mapping[str, Login]
     """By the container of the clients."""
+    sent: Counter[tuple[int, int]] = field(default_factory=Counter, compare=False, repr=False)
+    """How often the clients have tried to write each key and value. The store is new, so it has no others."""

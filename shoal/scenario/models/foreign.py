@@ -20,7 +20,7 @@ from shoal.judge.jepsen import TRANSACTION, BadHistory, escape_surrogates
 from shoal.judge.values import canonical_json
 from shoal.scenario.models.history_files import read_text
 from shoal.scenario.models.unstated import infer_initial_register_value, merge_renumbered_processes
-from shoal.scenario.results.workload_result import WorkloadResult, with_isolation_anomalies
+from shoal.scenario.results.workload_result import UnwrittenValue, WorkloadResult, with_isolation_anomalies
 
 NAMES = tuple(name for name, model in JUDGES.items() if model.functions)
 
@@ -38,6 +38,7 @@ class ExportedRunMetadata(
     undecided: tuple[str, ...] = ()
     """Why the history cannot pass, such as a fault that came too early."""
     not_recovered: tuple[tuple[str, float], ...] = ()
+    unwritten_values: tuple[UnwrittenValue, ...] = ()
     is_excused: bool = False
     """Whether a problem of Shoal or of the machine can explain the run's findings."""
 
@@ -148,10 +149,11 @@ def _parse_run_metadata(text: str, file: Path) -> ExportedRunMetadata | None:
 def apply_run_metadata(judged: ModelVerdict, note: ExportedRunMetadata) -> ModelVerdict:
     """Adjust the verdict on an exported history so that it matches the verdict of the original run.
 
-    ``note`` holds what the history cannot show: failures to recover, and reasons why the run was undecided.
+    ``note`` holds what the history cannot show: further findings, and reasons why the run was undecided.
     """
-    if note.not_recovered:
-        findings = tuple(Finding("recovery", sentence, at) for sentence, at in note.not_recovered)
+    findings = tuple(value.to_finding() for value in note.unwritten_values)
+    findings += tuple(Finding("recovery", sentence, at) for sentence, at in note.not_recovered)
+    if findings:
         sentence = judged.sentence if judged.verdict.findings else findings[0].sentence
         judged = judged._replace(verdict=judged.verdict + Verdict(findings), sentence=sentence)
     if note.undecided and (note.is_excused or judged.verdict.word == "passed"):

@@ -1,10 +1,10 @@
-"""Performs the operations of a workload's model through a ready client."""
+"""Performs the operations of a workload's model through a ready client, and checks each value read."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Awaitable, Callable
-from typing import cast
+from typing import NamedTuple, cast
 
 from shoal.judge import Outcome
 from shoal.scenario.docker.client import DockerClient
@@ -12,20 +12,42 @@ from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.models.base import TRANSACTION, Request
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.ready.connection import CallResult, ServerConnection
-from shoal.scenario.ready.session import NoEffect, NotPrimary, Session, Value
+from shoal.scenario.ready.session import NoEffect, NotANumber, NotPrimary, Session, Value
 from shoal.scenario.worlds.testbed import Testbed
 
 FOLLOWER_S = 0.5
 """How long a client takes its server for a follower, before it asks again. That saves most idle requests."""
+ERROR_MAX = 200
+
+
+class WrongValue(NamedTuple):
+    """A value in a reply that no client has sent to that key."""
+
+    key: int | None
+    shown: str
+    is_number: bool
 
 
 class ReadyClient:
-    """One client of a workload that has `system`. It takes the place of a program in the container."""
+    """One client of a workload that has `system`. It takes the place of a program in the container.
+
+    It calls ``stop`` with the reason after an error that no fault explains.
+    """
 
     problem = ""
 
-    def __init__(self, store: WorkloadStore, container: str, testbed: Testbed, docker: DockerClient) -> None:
-        self._store, self._read_function = store.name, MODELS[store.spec.model].read
+    def __init__(
+        self,
+        store: WorkloadStore,
+        container: str,
+        testbed: Testbed,
+        docker: DockerClient,
+        stop: Callable[[str], None],
+    ) -> None:
+        self.wrong_values: list[WrongValue] = []
+        """Those of the last operation, whatever its outcome was."""
+        self._store, self._model = store, MODELS[store.spec.model]
+        self._container, self._stop = container, stop
         self._connection = ServerConnection(store.spec, container, store.logins[container], testbed, docker)
         self._now, self._is_follower_until = testbed.now, -math.inf
 
@@ -41,6 +63,7 @@ class ReadyClient:
 
         Set ``may_lag`` for a read that is not judged by its time, such as a final read.
         """
+        self.wrong_values = []
         if request.function == TRANSACTION:
             return await self._transact(request, timeout_s, pause)
         return await self._send(request, timeout_s, may_lag=may_lag)
@@ -49,17 +72,38 @@ class ReadyClient:
         key = cast(int, request.key or 0)
 
         def work(session: Session) -> Value:
-            if request.function == self._read_function:
-                return session.read(self._store, key, may_lag=may_lag)
-            session.write(self._store, key, request)
+            if request.function == self._model.read:
+                return session.read(self._store.name, key, may_lag=may_lag)
+            session.write(self._store.name, key, request)
             return None
 
         if self._now() < self._is_follower_until and not may_lag:
             return CallResult(Outcome.FAILED, said=str(NotPrimary()))
+        if request.argument is not None:
+            self._store.sent[key, request.argument[1] if request.function == "cas" else request.argument] += 1
         result = await self._connection.call(work, timeout_s)
+        self._check_values(key, result)
+        if result.is_unexpected:
+            self._stop(
+                f"the {self._store.spec.system} client in {self._container} has met an error that it does "
+                f'not expect, at {self._now():.1f} s: "{result.said[:ERROR_MAX]}". '
+                "Either the server has left its protocol, or the trouble is Shoal's; please report it"
+            )
         if isinstance(result.error, NotPrimary):
             self._is_follower_until = self._now() + FOLLOWER_S
         return result
+
+    def _check_values(self, key: int, result: CallResult) -> None:
+        """Note what nobody wrote. The history cannot show that for a call or a transaction that fails."""
+        sent = self._store.sent
+        if self._model.has_own_values:
+            numbers = [number for number in result.numbers_read if (key, number) not in sent]
+        else:  # a counter, to which each write adds 1
+            numbers = [number for number in result.numbers_read if not 0 <= number <= sent[key, 1]]
+        if numbers:
+            self.wrong_values.append(WrongValue(key or None, str(min(numbers)), is_number=True))
+        if isinstance(result.error, NotANumber):
+            self.wrong_values.append(WrongValue(key or None, str(result.error), is_number=False))
 
     async def _transact(
         self, transaction: Request, timeout_s: float, pause: Callable[[], Awaitable[None]] | None

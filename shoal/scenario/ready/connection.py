@@ -14,9 +14,9 @@ from shoal.judge import Outcome
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import NO_ANSWER
 from shoal.scenario.docker.stores import Login
-from shoal.scenario.ready.session import NoEffect, Session, Tunnels, Unconfirmed
+from shoal.scenario.ready.session import LoginUnusable, NoEffect, NotANumber, Session, Tunnels, Unconfirmed
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.scenario.worlds.testbed import Testbed, Unsupported
 
 SESSIONS = {
     "consul": "consul:ConsulSession",
@@ -36,6 +36,8 @@ RECONNECT_S = 0.25
 """The least time between two attempts to connect."""
 GRACE_S = 1.0
 """How much longer a session that has its own timeout may take."""
+EXPECTED_ERRORS = (NoEffect, Unconfirmed, LoginUnusable, Unsupported, OSError)
+"""What any session may raise. Each adds the ``fault_errors`` of its driver."""
 
 
 class CallResult(NamedTuple):
@@ -45,6 +47,9 @@ class CallResult(NamedTuple):
     value: Any = None
     said: str = ""
     error: Exception | None = None
+    is_unexpected: bool = False
+    """Whether no fault explains the error. The cause is a bug in the client, or a reply out of protocol."""
+    numbers_read: tuple[int, ...] = ()
 
 
 class ServerConnection:
@@ -90,7 +95,7 @@ class ServerConnection:
     async def _run_in_thread(self, work: Callable[[Session], object], timeout_s: float) -> CallResult:
         session = self._session
         assert session is not None, "the caller has connected"
-        session.timeout_s = timeout_s
+        session.timeout_s, session.numbers_read = timeout_s, []
         try:
             async with asyncio.timeout(timeout_s + (GRACE_S if session.has_own_timeout else 0.0)):
                 result = await asyncio.wrap_future(self._thread.submit(_attempt, work, session))
@@ -101,15 +106,20 @@ class ServerConnection:
             raise
         if not isinstance(result.error, NoEffect | Unconfirmed | None):
             self.disconnect()
-        return result
+        return result._replace(numbers_read=tuple(session.numbers_read))
 
 
 def _attempt(work: Callable[[Session], object], session: Session) -> CallResult:
     try:
         return CallResult(Outcome.OK, work(session))
-    except Exception as error:  # noqa: BLE001 - drivers raise all kinds of errors for a reply that is cut off
+    except NotANumber as error:
+        return CallResult(Outcome.UNKNOWN, said=f"nobody wrote {error}", error=error)
+    except EXPECTED_ERRORS + session.fault_errors as error:
         outcome = Outcome.FAILED if isinstance(error, NoEffect) else Outcome.UNKNOWN
         return CallResult(outcome, said=" ".join(session.describe_error(error).split()), error=error)
+    except Exception as error:  # noqa: BLE001 - the run reports it, and is undecided
+        said = " ".join(f"{type(error).__name__}: {error}".split())
+        return CallResult(Outcome.UNKNOWN, said=said, error=error, is_unexpected=True)
 
 
 def _free_session(session: Session) -> None:

@@ -1,18 +1,22 @@
 """Defines Session, the blocking connection of one ready client to its server.
 
 An operation that returns is confirmed. One that raises NoEffect has failed. After any other exception, its
-outcome is unknown. A session never repeats a request that the server may have executed.
+outcome is unknown. But NotANumber also fails the run, and an exception that no fault explains makes it
+undecided. A session never repeats a request that the server may have executed.
 """
 
 from __future__ import annotations
 
 import contextlib
+import re
 import socket
 import threading
 from abc import ABC, abstractmethod
-from collections.abc import Callable
+from base64 import b64decode
+from collections.abc import Callable, Sequence
 from typing import ClassVar, TypeAlias
 
+from shoal.judge.values import short_repr
 from shoal.scenario.docker.stores import Login
 from shoal.scenario.models.base import Request
 from shoal.scenario.schema.background import ScenarioTraffic
@@ -21,6 +25,8 @@ from shoal.scenario.schema.systems import SYSTEMS
 Value: TypeAlias = int | tuple[int, ...] | None
 """The result of a read; None for a write, and for an empty register or queue."""
 OTHER_VALUE = "the register has another value"
+_NUMBER = re.compile(r"0|-?[1-9][0-9]{0,17}")
+"""Matches a number as the clients write it. ``int`` would also take "007", " 7" and "1_0"."""
 
 
 class NoEffect(Exception):
@@ -36,6 +42,16 @@ class NotPrimary(NoEffect):
 
 class Unconfirmed(Exception):
     """The operation may or may not take effect. The session stays usable."""
+
+
+class NotANumber(Exception):
+    """A complete reply has a value that no client can have written. The message shows that value."""
+
+    def __init__(self, value: object = None, *, described: str = "") -> None:
+        if isinstance(value, bytes):
+            with contextlib.suppress(UnicodeDecodeError):
+                value = value.decode()
+        super().__init__(described or ("NULL" if value is None else short_repr(value)))
 
 
 class LoginUnusable(Exception):
@@ -94,6 +110,8 @@ class Session(ABC):
 
     has_own_timeout: ClassVar[bool] = False
     """Whether it ends a request by itself after ``timeout_s``, and can then keep its connection."""
+    fault_errors: ClassVar[tuple[type[Exception], ...]] = ()
+    """What the driver raises for an error reply or a broken connection, besides OSError."""
 
     def __init__(self, spec: ScenarioTraffic, login: Login, tunnels: Tunnels) -> None:
         self.spec, self.login, self.tunnels = spec, login, tunnels
@@ -101,6 +119,8 @@ class Session(ABC):
         self.timeout_s = spec.timeout_s
         self.cleanup = contextlib.ExitStack()
         """Frees the driver's resources, after the connections were cut."""
+        self.numbers_read: list[int] = []
+        """The values in the replies of the current call, even if it goes on to fail."""
 
     @abstractmethod
     def connect(self) -> None:
@@ -122,6 +142,31 @@ class Session(ABC):
     def write(self, store: str, key: int, request: Request) -> None:
         """Do one of the model's other functions."""
 
+    def parse_number(self, stored: object) -> int:
+        """Return the number in a stored text or bytes, and add it to ``numbers_read``. Raises NotANumber.
+
+        Every stored value must pass through here as soon as it has arrived, so that no later error hides it.
+        """
+        text = stored.decode("latin-1") if isinstance(stored, bytes) else stored
+        if not (isinstance(text, str) and _NUMBER.fullmatch(text)):
+            raise NotANumber(stored)
+        self.numbers_read.append(number := int(text))
+        return number
+
+    def parse_register(self, stored: Sequence[object]) -> int | None:
+        """Return the number among the values that one key has; None if it has none. Raises NotANumber."""
+        if len(stored) > 1:
+            raise NotANumber(stored)
+        return self.parse_number(stored[0]) if stored else None
+
     def describe_error(self, error: Exception) -> str:
         """Return the text of a driver's error for the history."""
         return str(error) or type(error).__name__
+
+
+def decode_base64(encoded: str | None) -> object:
+    """Return the bytes of a value in a JSON reply. Servers leave out an empty value, or send it as null."""
+    try:
+        return b64decode("" if encoded is None else encoded, validate=True)
+    except (ValueError, TypeError):
+        raise NotANumber(encoded) from None

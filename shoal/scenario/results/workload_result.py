@@ -8,7 +8,7 @@ from typing import Any, Literal, TypeAlias
 
 import msgspec
 
-from shoal.judge import Isolation, Operation, Outcome, Verdict
+from shoal.judge import Finding, Isolation, Operation, Outcome, Verdict
 from shoal.judge.by_model.databases import level_forbids_anomaly
 from shoal.judge.history import Phase
 from shoal.judge.isolation.anomalies import Anomaly, describe_client_and_time, describe_transaction_steps
@@ -108,6 +108,25 @@ class AnomalyResult(msgspec.Struct, frozen=True, kw_only=True):
         )
 
 
+class UnwrittenValue(msgspec.Struct, frozen=True, kw_only=True):
+    """A value that a ready client has got in a complete reply, although no client had sent it."""
+
+    client: str
+    key: int | None
+    shown: str
+    """The value for a message: quoted unless it is a number, and shortened."""
+    is_number: bool
+    began: float
+    ended: float
+    """The times of the operation, which may have failed afterwards."""
+
+    def to_finding(self) -> Finding:
+        """Return the finding, with one of the judge's kinds."""
+        place = "" if self.key is None else f" from key {self.key}"
+        sentence = f"{self.client} read {self.shown}{place} at {self.ended:.2f} s, which nobody wrote"
+        return Finding("value from nowhere" if self.is_number else "malformed answer", sentence, self.ended)
+
+
 class WorkloadVerdictInputs(msgspec.Struct, frozen=True, kw_only=True):
     """The settings and circumstances that `shoal judge` needs to judge a workload's operations again."""
 
@@ -127,6 +146,8 @@ class WorkloadVerdictInputs(msgspec.Struct, frozen=True, kw_only=True):
     is_intact: bool = False
     is_excused: bool = False
     """Whether a problem of Shoal or of the machine can explain the workload's findings."""
+    unwritten_values: tuple[UnwrittenValue, ...] = ()
+    """Those that are findings beside the judge's."""
 
 
 class WriteCountsAroundFault(msgspec.Struct, frozen=True, kw_only=True):

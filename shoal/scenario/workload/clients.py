@@ -191,12 +191,16 @@ class WorkloadRunner:
         self, container: str
     ) -> ExecPerOperationClient | PersistentClientProcess | ReadyClient:
         if self._store is not None:
-            return ReadyClient(self._store, container, self._testbed, self._docker)
+            return ReadyClient(self._store, container, self._testbed, self._docker, self._stop_clients)
         if self.spec.client_spec is None:
             return ExecPerOperationClient(container, self._docker, self._tasks)
         return PersistentClientProcess(
             container, self.spec.client_spec, self._docker, self._testbed, self._starts[container]
         )
+
+    def _stop_clients(self, reason: str) -> None:
+        """Keep the workload from passing. Its history stays valid, so the final reads still follow."""
+        self._recording.stopped = self._recording.stopped or reason
 
     async def _pause_between_statements(self) -> None:
         if not self._is_stopping.is_set():
@@ -259,6 +263,8 @@ class WorkloadRunner:
                 )
                 if read.outcome != "ok" or read.result:
                     break
+            if self.spec.system and (read.result or self._recording.stopped):
+                return  # its store is new, so a value in it is a finding
             if read.outcome == "ok":
                 if read.result:
                     operations.stop_because_of_preexisting_data(

@@ -133,6 +133,7 @@ def _judge_stored_workload(
         spec, spec.create_workload_model(random.Random(0)), kept.name, kept.began, kept.ended, operations
     )
     recording.stopped, recording.cannot_be_judged = basis.stopped, basis.has_leftovers
+    recording.unwritten_values = list(basis.unwritten_values)
     recording.recovery = Verdict(
         tuple(Finding("recovery", *failure, (), kept.name) for failure in basis.not_recovered)
     )
@@ -159,6 +160,7 @@ def export_for_jepsen(workload: WorkloadResult, basis: WorkloadVerdictInputs) ->
         ending=ending,
         undecided=workload.verdict.undecided,
         not_recovered=basis.not_recovered,
+        unwritten_values=basis.unwritten_values,
         is_excused=basis.is_excused,
     )
     return export_history(history, workload.model, note)

@@ -15,7 +15,8 @@ from shoal.judge import Outcome as Known
 from shoal.judge.history import OrderedTimestampSource, Phase
 from shoal.scenario.models.base import TRANSACTION, Request
 from shoal.scenario.ready.client import ReadyClient
-from shoal.scenario.results.workload_result import OperationResult
+from shoal.scenario.ready.session import NotANumber
+from shoal.scenario.results.workload_result import OperationResult, UnwrittenValue
 from shoal.scenario.workload.programs import ExecPerOperationClient, PersistentClientProcess
 from shoal.scenario.workload.recording import WorkloadRecording
 from shoal.scenario.workload.replies import (
@@ -107,6 +108,11 @@ class OperationRunner:
             said=said,
             is_unreadable=reply.is_unreadable,
         )
+        if isinstance(client.program, ReadyClient):
+            self._recording.unwritten_values += (
+                UnwrittenValue(client=client.name, began=began, ended=operation.ended, **value._asdict())
+                for value in client.program.wrong_values
+            )
         if isinstance(client.program, PersistentClientProcess) and (
             reply.outcome is Known.UNKNOWN or reply.is_unreadable
         ):
@@ -123,10 +129,11 @@ class OperationRunner:
         if isinstance(client.program, ReadyClient):
             result = await client.program.perform(request, timeout_s, self._pause, may_lag=phase != "run")
             if request.function != TRANSACTION:
-                self._check_read_for_preexisting_data(result.value)
+                self.elements += len(result.numbers_read)
             elif result.outcome is Known.OK:
                 self.elements += sum(len(values) for verb, _, values in result.value if verb == "r")
-            return _CommandReply(OperationReply(result.outcome, result.value), result.said[:SAID_MAX])
+            reply = OperationReply(result.outcome, result.value, isinstance(result.error, NotANumber))
+            return _CommandReply(reply, result.said[:SAID_MAX])
         work = self._run_transaction if request.function == TRANSACTION else self._execute_operation_command
         return await work(client, request, timeout_s)
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from shoal.judge.by_model.terms import FinalState
 from shoal.judge.verdict import Verdict
 from shoal.scenario.models.base import WorkloadModel
-from shoal.scenario.results.workload_result import OperationResult
+from shoal.scenario.results.workload_result import OperationResult, UnwrittenValue
 from shoal.scenario.schema.background import ScenarioTraffic
 
 
@@ -35,3 +35,5 @@ class WorkloadRecording:
     notes: dict[str, None] = field(default_factory=dict)
     checkups: list[OperationResult] = field(default_factory=list)
     """The reads after each recovery. They date a loss, and do not affect the verdict."""
+    unwritten_values: list[UnwrittenValue] = field(default_factory=list)
+    """From all replies to ready clients, also to checkups and to final reads that were repeated."""

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from shoal.judge import Finding, Operation, Verdict
-from shoal.judge.by_model.final_reads import count_repeated_values
+from shoal.judge import Finding, Operation, Outcome, Verdict
+from shoal.judge.by_model.final_reads import LOSSES, count_repeated_values
 from shoal.judge.by_model.table import judge
 from shoal.judge.by_model.terms import FinalState, JudgeOptions, MissingWrites, ModelVerdict
 from shoal.judge.verdict import Harm
@@ -18,6 +18,7 @@ from shoal.scenario.models.table import MODELS
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.workload_result import (
     OperationResult,
+    UnwrittenValue,
     WorkloadResult,
     WorkloadVerdictInputs,
     append_longest_outages,
@@ -35,6 +36,12 @@ def judge_workload(recording: WorkloadRecording) -> WorkloadResult:
     history, terms, ending = build_judge_inputs(spec.model, recording.operations, basis)
     judged = judge(spec.model, history, terms, ending)
     findings = [_as_scenario_finding(finding, recording.name, judged) for finding in judged.headlines]
+    basis = replace(basis, unwritten_values=_unreported_values(recording, history, judged))
+    unwritten = [value.to_finding() for value in basis.unwritten_values]
+    findings += (
+        dataclasses.replace(finding, kind="traffic", subject=recording.name, judged_as=finding.kind)
+        for finding in unwritten
+    )
     findings += (_with_start_of_outage(finding, recording) for finding in recording.recovery.findings)
     undecided = list(_undecided_reasons(recording, confirmed))
     if ending is not None or not undecided:  # else the judge only repeats that the history is too short
@@ -47,7 +54,7 @@ def judge_workload(recording: WorkloadRecording) -> WorkloadResult:
     if lost := [operation for operation in operations if operation.is_lost]:  # a loss is the first headline
         findings[0] = dataclasses.replace(findings[0], harm=time_of_loss(recording, lost, findings[0].at))
     outages = tuple(periods_without_success(operations, spec.every_s))
-    sentence = _summary_sentence(recording, judged, undecided)
+    sentence = _summary_sentence(recording, judged, findings, undecided)
     if confirmed:
         sentence = append_longest_outages(sentence, outages)
     notes = list(recording.notes)
@@ -70,6 +77,24 @@ def judge_workload(recording: WorkloadRecording) -> WorkloadResult:
     return _with_anomalies_as_cause(with_isolation_anomalies(result, judged.isolation, terms.isolation))
 
 
+def _unreported_values(
+    recording: WorkloadRecording, history: Sequence[Operation], judged: ModelVerdict
+) -> tuple[UnwrittenValue, ...]:
+    """Return the first number and the first other value that nobody wrote, unless the judge reports them.
+
+    A number in a confirmed read is the judge's to explain: in a counter, it can be a doubled write.
+    """
+    values = recording.unwritten_values
+    if values and any(finding.kind not in LOSSES for finding in judged.headlines):
+        confirmed = {(call.client, call.begin) for call in history if call.outcome is Outcome.OK}
+        reported = {(value.key, value.shown) for value in values if (value.client, value.began) in confirmed}
+        values = [value for value in values if (value.key, value.shown) not in reported]
+    first: dict[bool, UnwrittenValue] = {}
+    for value in values:
+        first.setdefault(value.is_number, value)
+    return tuple(first.values())
+
+
 def _with_anomalies_as_cause(result: WorkloadResult) -> WorkloadResult:
     """Make the forbidden anomalies part of the findings' ids, so that accepting some hides no others."""
     names = " ".join(sorted({anomaly.name for anomaly in result.anomalies if anomaly.is_forbidden}))
@@ -80,12 +105,14 @@ def _with_anomalies_as_cause(result: WorkloadResult) -> WorkloadResult:
     return replace(result, verdict=dataclasses.replace(result.verdict, findings=findings))
 
 
-def _summary_sentence(recording: WorkloadRecording, judged: ModelVerdict, undecided: Sequence[str]) -> str:
+def _summary_sentence(
+    recording: WorkloadRecording, judged: ModelVerdict, findings: Sequence[Finding], undecided: Sequence[str]
+) -> str:
     """Return a workload's verdict in one sentence. A consistency violation is named before other problems."""
     if judged.headlines:
         return judged.sentence
-    if recording.recovery.findings:
-        return recording.recovery.findings[0].sentence
+    if findings:
+        return findings[0].sentence
     if undecided:
         return f"not decided: {undecided[0]}"
     if recording.power_failures and not any(recording.power_failures):
@@ -173,7 +200,8 @@ def _undecided_reasons(recording: WorkloadRecording, confirmed: int) -> Iterator
     operations = [operation for operation in recording.operations if operation.phase != "marker"]
     if recording.stopped:
         yield recording.stopped
-    if unreadable := [operation for operation in operations if operation.is_unreadable]:
+    unreadable = [operation for operation in operations if operation.is_unreadable]
+    if unreadable and not recording.unwritten_values:  # for a ready client, that is a finding
         operation = unreadable[0]
         hint = "make it print only the numbers, or give it a pattern in values"
         yield (

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import json
-from base64 import b64decode
 from http import HTTPStatus
 from typing import Any
 
 from shoal.scenario.models.base import Request
 from shoal.scenario.ready.drivers.http_api import HttpSession
-from shoal.scenario.ready.session import OTHER_VALUE, NoEffect, Unconfirmed, Value
+from shoal.scenario.ready.session import OTHER_VALUE, NoEffect, Unconfirmed, Value, decode_base64
 
 
 class ConsulSession(HttpSession):
@@ -28,7 +27,8 @@ class ConsulSession(HttpSession):
 
     def read(self, store: str, key: int, *, may_lag: bool) -> Value:
         if self.spec.model == "set":
-            return tuple(int(name.rpartition("/")[2]) for name in self._get(f"{store}/", "keys"))
+            names = self._get(f"{store}/", "keys")
+            return tuple(self.parse_number(name.removeprefix(f"{store}/")) for name in names)
         return self._get_register(f"{store}/{key}")[0]
 
     def write(self, store: str, key: int, request: Request) -> None:
@@ -44,7 +44,8 @@ class ConsulSession(HttpSession):
     def _get_register(self, name: str) -> tuple[int | None, int]:
         """Return the value of a key, and the index of its last change."""
         entries = self._get(name)
-        return (int(b64decode(entries[0]["Value"])), entries[0]["ModifyIndex"]) if entries else (None, 0)
+        value = self.parse_register([decode_base64(entry.get("Value")) for entry in entries])
+        return value, entries[0]["ModifyIndex"] if entries else 0
 
     def _get(self, name: str, *options: str) -> Any:
         mode = () if self.consistency == "default" else (self.consistency,)

@@ -3,13 +3,20 @@
 from __future__ import annotations
 
 import json
-from base64 import b64decode, b64encode
+from base64 import b64encode
 from http import HTTPStatus
 from typing import Any
 
 from shoal.scenario.models.base import Request
 from shoal.scenario.ready.drivers.http_api import HttpSession
-from shoal.scenario.ready.session import OTHER_VALUE, AccessDenied, NoEffect, Unconfirmed, Value
+from shoal.scenario.ready.session import (
+    OTHER_VALUE,
+    AccessDenied,
+    NoEffect,
+    Unconfirmed,
+    Value,
+    decode_base64,
+)
 
 FAILED_PRECONDITION = 9
 """The gRPC status of a login while authentication is off."""
@@ -48,8 +55,10 @@ class EtcdSession(HttpSession):
             found = reply["responses"][0]["response_range"]
         else:
             found = self._call("kv/range", query)
-        values = tuple(int(b64decode(pair["value"])) for pair in found.get("kvs", ()))
-        return values if self.spec.model == "set" else next(iter(values), None)
+        stored = [decode_base64(pair.get("value")) for pair in found.get("kvs", ())]
+        if self.spec.model == "set":
+            return tuple(map(self.parse_number, stored))
+        return self.parse_register(stored)
 
     def write(self, store: str, key: int, request: Request) -> None:
         name = _encoded(f"{store}/{request.argument if request.function == 'add' else key}")

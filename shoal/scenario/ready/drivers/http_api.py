@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import http.client
+import json
 from http import HTTPStatus
 
 from shoal.scenario.ready.session import AccessDenied, Session
@@ -10,6 +11,8 @@ from shoal.scenario.ready.session import AccessDenied, Session
 
 class HttpSession(Session):
     """A session with one persistent HTTP connection."""
+
+    fault_errors = (http.client.IncompleteRead, http.client.BadStatusLine)
 
     def connect(self) -> None:
         self.headers: dict[str, str] = {}
@@ -24,7 +27,14 @@ class HttpSession(Session):
             self._http.sock = self.tunnels.open()
         self._http.request(method, path, body.encode() or None, self.headers)
         with self._http.getresponse() as response:
+            has_length = response.chunked or response.length is not None
             text = response.read().decode(errors="replace")
+        if not has_length and (response.status == HTTPStatus.OK or text.startswith("{")):
+            # http.client takes the end of the connection for the end of the headers, and of such a body.
+            try:
+                json.loads(text)
+            except ValueError:
+                raise ConnectionError("the reply was cut off") from None
         if response.status in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
             raise AccessDenied(f"HTTP {response.status}: {text}")
         return response, text

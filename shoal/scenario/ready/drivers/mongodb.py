@@ -10,12 +10,20 @@ import pymongo
 from pymongo import MongoClient, WriteConcern
 from pymongo.collection import Collection
 from pymongo.common import VALIDATORS
-from pymongo.errors import OperationFailure
+from pymongo.errors import ConfigurationError, ConnectionFailure, OperationFailure
 from pymongo.read_concern import ReadConcern
 
 from shoal.scenario.models.base import Request
 from shoal.scenario.ready.drivers.unix_relay import unix_relay
-from shoal.scenario.ready.session import OTHER_VALUE, AccessDenied, NoEffect, NotPrimary, Session, Value
+from shoal.scenario.ready.session import (
+    OTHER_VALUE,
+    AccessDenied,
+    NoEffect,
+    NotANumber,
+    NotPrimary,
+    Session,
+    Value,
+)
 
 OWN_DATABASE = "shoal"
 UNAUTHORIZED, AUTHENTICATION_FAILED = 13, 18
@@ -42,6 +50,8 @@ _NOISE = re.compile(r"/\S+/server\.sock:? ?|(, full error| \(configured timeouts
 class MongodbSession(Session):
     """Keeps each element of a set, and each register, as a document of the collection STORE."""
 
+    # PyMongo raises ConfigurationError for the features that a member lacks while it starts.
+    fault_errors = (ConnectionFailure, OperationFailure, ConfigurationError)
     _is_primary = _is_standalone = False
 
     def connect(self) -> None:
@@ -54,6 +64,9 @@ class MongodbSession(Session):
             directConnection=True,
             retryReads=False,
             retryWrites=False,
+            # Otherwise a wrong value could spoil its whole reply.
+            unicode_decode_error_handler="replace",
+            datetime_conversion="DATETIME_AUTO",
             serverMonitoringMode="poll",
             heartbeatFrequencyMS=3_600_000,
             serverSelectionTimeoutMS=int(self.timeout_s * 1000),
@@ -107,9 +120,16 @@ class MongodbSession(Session):
             self._require_primary()
         collection = self._database.get_collection(store, read_concern=ReadConcern(level))
         if self.spec.model == "set":
-            return tuple(element for element in collection.distinct("_id") if element != BARRIER)
+            elements = collection.distinct("_id")
+            return tuple(self._parse_integer(element) for element in elements if element != BARRIER)
         document = collection.find_one({"_id": key})
-        return None if document is None else int(document["v"])
+        return None if document is None else self._parse_integer(document.get("v"))
+
+    def _parse_integer(self, stored: object) -> int:
+        """Return a value of one of BSON's integer types. No client writes 7.0, "7" or true."""
+        if not isinstance(stored, int) or isinstance(stored, bool):
+            raise NotANumber(stored)
+        return self.parse_number(str(int(stored)))
 
     def _write(self, store: str, key: int, request: Request) -> None:
         self._require_primary()

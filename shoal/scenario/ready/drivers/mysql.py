@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pymysql
 from pymysql.constants import ER
+from pymysql.converters import encoders
 
 from shoal.scenario.ready.drivers.sql import Rows, SqlSession
 from shoal.scenario.ready.session import AccessDenied, LoginUnusable, NoEffect, RoleHidden
@@ -25,12 +26,15 @@ class MysqlSession(SqlSession):
     """A session with a source or a replica of MySQL or MariaDB."""
 
     on_conflict = "on duplicate key update"
+    fault_errors = (pymysql.Error,)
 
     def connect(self) -> None:
         self._connection = pymysql.Connection(
             user=self.login.user,
             password=self.login.password.encode(),
             autocommit=True,
+            conv=encoders,  # and no decoders, so that all values stay bytes
+            use_unicode=False,
             ssl_disabled=True,
             defer_connect=True,
         )
@@ -57,7 +61,7 @@ class MysqlSession(SqlSession):
 
     def is_primary(self) -> bool:
         # The server's refusal is not enough: root can write to a replica, even to one that is read-only.
-        if self.execute("select @@read_only").rows[0][0] not in (0, "OFF"):
+        if self.execute("select @@read_only").rows[0][0] not in (b"0", b"OFF"):
             return False
         for statement in ("show replica status", "show slave status"):
             try:
@@ -73,7 +77,7 @@ class MysqlSession(SqlSession):
 
     def has_store(self, store: str) -> bool:
         self.is_primary()  # refuses a login that cannot tell, before the workload begins
-        return self._select_database() and (store,) in self.execute("show tables").rows
+        return self._select_database() and (store.encode(),) in self.execute("show tables").rows
 
     def create_store(self, store: str) -> None:
         self.require_primary()

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import socket
-from base64 import b64decode
 from collections.abc import Coroutine
 from typing import Any
 
@@ -16,7 +15,15 @@ from nats.js.api import Header
 
 from shoal.scenario.docker.commands import NO_ANSWER
 from shoal.scenario.models.base import Request
-from shoal.scenario.ready.session import OTHER_VALUE, AccessDenied, NoEffect, Session, Unconfirmed, Value
+from shoal.scenario.ready.session import (
+    OTHER_VALUE,
+    AccessDenied,
+    NoEffect,
+    Session,
+    Unconfirmed,
+    Value,
+    decode_base64,
+)
 
 NO_MESSAGE, NO_STREAM, WRONG_LAST_SEQUENCE = (10037,), (10059,), (10071, 10164)
 """Values of `err_code` (nats-server: server/errors.json)."""
@@ -43,11 +50,12 @@ class NatsSession(Session):
     """Keeps each element of a set, and each register, as the last message of the subject STORE.NUMBER."""
 
     has_own_timeout = True
+    fault_errors = (errors.Error,)
 
     def connect(self) -> None:
         tunnel, login = self.tunnels.open(), self.login
-        greeting = tunnel.recv(1 << 16, socket.MSG_PEEK).partition(b"\r\n")[0]
-        if not greeting.startswith(b"INFO "):
+        greeting, end, _ = tunnel.recv(1 << 16, socket.MSG_PEEK).partition(b"\r\n")
+        if not (end and greeting.startswith(b"INFO ")):
             raise ConnectionError("the server has not greeted as NATS does")
         self._server_info = json.loads(greeting.removeprefix(b"INFO "))
         runner = self.cleanup.enter_context(asyncio.Runner(loop_factory=lambda: _TunnelLoop(tunnel)))
@@ -62,6 +70,8 @@ class NatsSession(Session):
         )
         try:
             runner.run(connecting)
+        except ValueError:  # nats-py splits a refusal that may end before its text
+            raise ConnectionError("the server has closed the connection") from None
         except errors.Error as error:
             if self._server_info.get("auth_required"):
                 raise AccessDenied(str(error)) from None
@@ -102,9 +112,9 @@ class NatsSession(Session):
         while True:  # a reply lists at most 100,000 subjects
             state = self._stream_state(store, {"subjects_filter": f"{store}.*", "offset": len(subjects)})
             page = state.get("subjects") or {}
-            subjects |= page
+            subjects |= {subject: self.parse_number(subject.removeprefix(f"{store}.")) for subject in page}
             if not page or len(subjects) >= state["num_subjects"]:
-                return tuple(int(subject.rpartition(".")[2]) for subject in subjects)
+                return tuple(subjects.values())
 
     def write(self, store: str, key: int, request: Request) -> None:
         subject = f"{store}.{request.argument if request.function == 'add' else key}"
@@ -125,7 +135,7 @@ class NatsSession(Session):
             if self._stream_state(store, {"subjects_filter": f"{store}.{key}"}).get("subjects"):
                 raise NoEffect("the stream has a message for this key, but has not returned it")
             return None, 0
-        return int(b64decode(reply["message"]["data"])), reply["message"]["seq"]
+        return self.parse_number(decode_base64(reply["message"].get("data"))), reply["message"]["seq"]
 
     def _stream_state(self, store: str, query: object, tolerated: tuple[int, ...] = ()) -> Any:
         if (reply := self._request(f"$JS.API.STREAM.INFO.{store}", query, tolerated)) is None:
@@ -144,7 +154,7 @@ class NatsSession(Session):
         """Send a request, and return its reply; None if that is an error with a code in ``tolerated``."""
         asking = self._client.request(subject, json.dumps(body).encode(), self.timeout_s, headers=headers)
         try:
-            reply = json.loads(self._loop.run_until_complete(self._reply_unless_closed(asking)).data)
+            message = self._loop.run_until_complete(self._reply_unless_closed(asking))
         except errors.NoRespondersError as error:
             raise Unconfirmed(str(error)) from None
         except errors.TimeoutError:
@@ -153,6 +163,7 @@ class NatsSession(Session):
             raise (Unconfirmed if is_usable else TimeoutError)(f"{NO_ANSWER} {self.timeout_s:g} s") from None
         except asyncio.CancelledError:
             raise ConnectionError("the server has closed the connection") from None
+        reply = json.loads(message.data.decode(errors="replace"))
         if (refusal := reply.get("error")) is None:
             return reply
         if refusal.get("err_code") not in tolerated:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pg8000.native import Connection, DatabaseError
+from pg8000.native import Connection, DatabaseError, InterfaceError
 
 from shoal.scenario.models.base import Request
 from shoal.scenario.ready.drivers.sql import Rows, SqlSession
@@ -29,6 +29,7 @@ class PostgresSession(SqlSession):
     """
 
     on_conflict = "on conflict (k) do update set"
+    fault_errors = (DatabaseError, InterfaceError)
     _is_primary = _has_written = False
 
     def connect(self) -> None:
@@ -46,14 +47,15 @@ class PostgresSession(SqlSession):
                 raise LoginUnusable(self.describe_error(error)) from None
             raise self._classified(error) from None
         self.cleanup.callback(self._connection.close)
+        self._connection.pg_types.clear()  # all values stay text
 
     def is_primary(self) -> bool:
         # A primary becomes a standby only by a restart.
-        self._is_primary = self._is_primary or not self._run("select pg_is_in_recovery()").rows[0][0]
+        self._is_primary = self._is_primary or self._run("select pg_is_in_recovery()").rows[0][0] == "f"
         return self._is_primary
 
     def has_store(self, store: str) -> bool:
-        return bool(self._run(f"select to_regclass('{store}') is not null").rows[0][0])
+        return bool(self._run(f"select to_regclass('{store}') is not null").rows[0][0] == "t")
 
     def create_store(self, store: str) -> None:
         self.require_primary()
@@ -69,7 +71,7 @@ class PostgresSession(SqlSession):
         # A commit that waits for a standby outlives its client. Cancelling it would show readers a value that
         # a failover can lose. So the session that follows a timeout holds its writes back instead.
         self.require_primary()
-        if not self._has_written and self._run(COUNT_WAITING).rows[0][0] >= WAITING_MAX:
+        if not self._has_written and int(self._run(COUNT_WAITING).rows[0][0]) >= WAITING_MAX:
             raise NoEffect("not sent, because too many earlier writes still wait in the server")
         self._has_written = True
         super().write(store, key, request)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+from collections.abc import Callable
 from typing import Any, TypeAlias
 
 import redis
@@ -14,6 +15,7 @@ from shoal.scenario.ready.session import (
     OTHER_VALUE,
     AccessDenied,
     NoEffect,
+    NotANumber,
     NotPrimary,
     Session,
     Unconfirmed,
@@ -21,6 +23,7 @@ from shoal.scenario.ready.session import (
 )
 
 Command: TypeAlias = tuple[str | int, ...]
+Parse: TypeAlias = Callable[[object], Value]
 REJECTIONS = ("ASK", "CLUSTERDOWN", "MASTERDOWN", "MISCONF", "MOVED", "NOREPLICAS", "OOM", "READONLY")
 """The error codes with which processCommand, in Redis's server.c, rejects a command before it runs."""
 COMPARE_AND_SET = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('set', KEYS[1], ARGV[2])"
@@ -66,35 +69,44 @@ class _TunnelConnection(redis.Connection):
 class RedisSession(Session):
     """Keeps its data under the keys STORE:NUMBER. In a Redis Cluster, it follows each key to its primary."""
 
+    fault_errors = (exceptions.ConnectionError, exceptions.TimeoutError, exceptions.ResponseError)
+
     def connect(self) -> None:
         self._connections: dict[tuple[str, int], Any] = {}
         self._owners: dict[str, tuple[str, int]] = {}
         self._connection_to(self.tunnels.server)
 
     def has_store(self, store: str) -> bool:
-        return bool(self._call(store, ("EXISTS", store))[0])
+        # A cluster can lose the key STORE with its shard, and keep the data of that earlier workload.
+        return any(self._call(name, ("EXISTS", name))[0] for name in (store, f"{store}:0"))
 
     def create_store(self, store: str) -> None:
         self._call(store, ("SET", store, 0))
 
     def read(self, store: str, key: int, *, may_lag: bool) -> Value:
         name = f"{store}:{key}"
+        value: Value
         if self.spec.model == "queue":
             # A replica refuses to dequeue, but can tell that its queue is empty.
             is_empty = may_lag and not self._call(name, ("LLEN", name))[0]
-            reply = None if is_empty else self._change(name, ("LPOP", name))
+            value = None if is_empty else self._change(name, ("LPOP", name), self._parse_value)
         else:
             commands: dict[str, Command] = {"set": ("SMEMBERS", name), "log": ("LRANGE", name, 0, -1)}
             command = commands.get(self.spec.model, ("GET", name))
             if may_lag or self.consistency == "local":
-                (reply,) = self._call(name, command)
+                (value,) = self._call(name, command, parse=self._parse_value)
             else:
-                reply, role = self._call(name, command, ("ROLE",))
+                value, role = self._call(name, command, ("ROLE",), parse=self._parse_value)
                 if role[0] != b"master":
                     raise NotPrimary
-        if isinstance(reply, list):
-            return tuple(map(int, reply))
-        return None if reply is None else int(reply)
+        return value
+
+    def _parse_value(self, reply: object) -> Value:
+        if self.spec.model not in ("set", "log"):
+            return None if reply is None else self.parse_number(reply)
+        if not isinstance(reply, list):
+            raise NotANumber(reply)
+        return tuple(map(self.parse_number, reply))
 
     def write(self, store: str, key: int, request: Request) -> None:
         name = f"{store}:{key}"
@@ -104,25 +116,29 @@ class RedisSession(Session):
         elif self._change(name, ("EVAL", COMPARE_AND_SET, 1, name, *request.argument)) is None:
             raise NoEffect(OTHER_VALUE)
 
-    def _change(self, name: str, command: Command) -> Any:
+    def _change(self, name: str, command: Command, parse: Parse | None = None) -> Any:
         """Send a command that writes, and wait for what `consistency` asks."""
         if self.consistency == "save":  # in one packet, so that nobody reads the value before it is saved
-            return self._call(name, command, ("SAVE",))[0]
+            return self._call(name, command, ("SAVE",), parse=parse)[0]
         if self.consistency == "wait":
-            reply, replicas = self._call(name, command, ("WAIT", 1, max(1, int(self.timeout_s * 500))))
+            wait = "WAIT", 1, max(1, int(self.timeout_s * 500))
+            reply, replicas = self._call(name, command, wait, parse=parse)
             if not replicas:
                 raise Unconfirmed("no replica has acknowledged the write")
             return reply
-        return self._call(name, command)[0]
+        return self._call(name, command, parse=parse)[0]
 
-    def _call(self, name: str, *commands: Command) -> list[Any]:
-        """Send commands together to the server of the key ``name``. Only the first may change that key."""
+    def _call(self, name: str, *commands: Command, parse: Parse | None = None) -> list[Any]:
+        """Send commands together to the server of the key ``name``. Only the first may change that key.
+
+        ``parse`` converts the first reply, unless that is an error.
+        """
         server = self._owners.get(name, self.tunnels.server)
-        replies = self._exchange(server, commands)
+        replies = self._exchange(server, commands, parse)
         if _error_code(replies[0]) == "MOVED":
             host, _, port = replies[0].detail.partition(" ")[2].rpartition(":")  # SLOT HOST:PORT
             self._owners[name] = host or server[0], int(port)
-            replies = self._exchange(self._owners[name], commands)
+            replies = self._exchange(self._owners[name], commands, parse)
         if _error_code(replies[0]) == "READONLY" and self.consistency != "local":
             raise NotPrimary
         for number, reply in enumerate(replies):
@@ -131,13 +147,19 @@ class RedisSession(Session):
                 raise (NoEffect if is_rejected else Unconfirmed)(str(reply))
         return replies
 
-    def _exchange(self, server: tuple[str, int], commands: tuple[Command, ...]) -> list[Any]:
-        connection, replies = self._connection_to(server), []
+    def _exchange(
+        self, server: tuple[str, int], commands: tuple[Command, ...], parse: Parse | None = None
+    ) -> list[Any]:
+        connection = self._connection_to(server)
+        replies: list[Any] = []
         connection.send_packed_command(connection.pack_commands(commands))
         for _ in commands:
             try:
-                replies.append(connection.read_response())
+                reply = connection.read_response()
+                replies.append(parse(reply) if parse and not replies else reply)
             except _ErrorReply as error:
+                if error.code == "WRONGTYPE":
+                    raise NotANumber(described="a value of another type (WRONGTYPE)") from None
                 replies.append(error)
         return replies
 

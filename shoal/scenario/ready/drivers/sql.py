@@ -7,11 +7,15 @@ from collections.abc import Sequence
 from typing import Any, ClassVar, NamedTuple
 
 from shoal.scenario.models.base import Request
-from shoal.scenario.ready.session import OTHER_VALUE, NoEffect, NotPrimary, Session, Value
+from shoal.scenario.ready.session import OTHER_VALUE, NoEffect, NotANumber, NotPrimary, Session, Value
 
 
 class Rows(NamedTuple):
-    """The rows that a statement has returned, and how many it has changed."""
+    """The rows that a statement has returned, and how many it has changed.
+
+    Each value is None, or the text or bytes that the server has sent. A driver's conversion would refuse or
+    repair a wrong value.
+    """
 
     rows: Sequence[Sequence[Any]]
     changed: int
@@ -51,11 +55,17 @@ class SqlSession(Session):
         if not may_lag:
             self.require_primary()
         if self.spec.model == "set":
-            return tuple(value for (value,) in self.execute(f"select v from {store}").rows)
-        rows = self.execute(f"select v from {store} where k = {key}").rows
+            return tuple(map(self.parse_number, self._select_values(store)))
+        stored = self._select_values(f"{store} where k = {key}")
         if self.spec.model == "list-append":
-            return tuple(int(value) for (values,) in rows for value in values.split(","))
-        return int(rows[0][0]) if rows else None
+            return tuple(self.parse_number(value) for values in stored for value in _split_list(values))
+        return self.parse_register(stored)
+
+    def _select_values(self, source: str) -> list[object]:
+        try:
+            return [value for (value,) in self.execute(f"select v from {source}").rows]
+        except UnicodeDecodeError as error:
+            raise NotANumber(error.object) from None
 
     def write(self, store: str, key: int, request: Request) -> None:
         self.require_primary()
@@ -74,3 +84,9 @@ class SqlSession(Session):
             updates = {"write": value, "add": f"{store}.v + 1", "append": f"concat({store}.v, ',{value}')"}
             insert = f"insert into {store} values ({key}, '{value}')"
             self.execute(f"{insert} {self.on_conflict} v = {updates[function]}")
+
+
+def _split_list(stored: object) -> Sequence[object]:
+    if isinstance(stored, bytes):
+        return stored.split(b",")
+    return stored.split(",") if isinstance(stored, str) else [stored]

@@ -15,7 +15,15 @@ from kazoo.retry import KazooRetry
 
 from shoal.scenario.docker.commands import NO_ANSWER
 from shoal.scenario.models.base import Request
-from shoal.scenario.ready.session import OTHER_VALUE, AccessDenied, NoEffect, Session, Unconfirmed, Value
+from shoal.scenario.ready.session import (
+    OTHER_VALUE,
+    AccessDenied,
+    NoEffect,
+    NotANumber,
+    Session,
+    Unconfirmed,
+    Value,
+)
 
 SESSION_S = 60.0
 """The timeout to ask for. A server grants at most 20 of its ticks."""
@@ -53,6 +61,7 @@ class ZookeeperSession(Session):
     """
 
     has_own_timeout = True
+    fault_errors = (exceptions.KazooException,)
 
     def connect(self) -> None:
         handler, login = _TunnelHandler(self.tunnels.open()), self.login
@@ -85,7 +94,11 @@ class ZookeeperSession(Session):
         elif self.consistency == "sync":
             self._await(self._client.sync_async(f"/{store}"))
         if self.spec.model == "set":
-            return tuple(map(int, self._await(self._client.get_children_async(f"/{store}"))))
+            try:
+                names = self._await(self._client.get_children_async(f"/{store}"))
+            except UnicodeDecodeError as error:
+                raise NotANumber(error.object) from None
+            return tuple(map(self.parse_number, names))
         return self._get_register(f"/{store}/{key}")[0]
 
     def write(self, store: str, key: int, request: Request) -> None:
@@ -116,7 +129,7 @@ class ZookeeperSession(Session):
             data, status = self._await(self._client.get_async(path))
         except exceptions.NoNodeError:
             return None, 0
-        return int(data), status.version
+        return self.parse_number(data), status.version
 
     def _await(self, reply: Any) -> Any:
         try:

@@ -86,7 +86,9 @@ class Cluster:
 
         async def call(work, _timeout_s):
             methods = {"has_store": has_store, "create_store": create_store, "describe_error": repr}
-            return connection._attempt(work, SimpleNamespace(spec=spec, login=login, **methods))
+            return connection._attempt(
+                work, SimpleNamespace(spec=spec, login=login, fault_errors=(), **methods)
+            )
 
         return Mock(call=call)
 
