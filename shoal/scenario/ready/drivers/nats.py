@@ -69,13 +69,21 @@ class NatsSession(Session):
             token=None if login.user else login.password or None,
         )
         try:
-            runner.run(connecting)
+            runner.run(self._require_handshake(connecting))
         except ValueError:  # nats-py splits a refusal that may end before its text
             raise ConnectionError("the server has closed the connection") from None
         except errors.Error as error:
             if self._server_info.get("auth_required"):
                 raise AccessDenied(str(error)) from None
             raise
+
+    async def _require_handshake(self, connecting: Coroutine[Any, Any, None]) -> None:
+        """Connect. An older driver overlooks a handshake that was cut off, and then reads in a busy loop."""
+        await connecting
+        if not self._client.is_connected:
+            for task in asyncio.all_tasks() - {asyncio.current_task()}:
+                task.cancel()
+            raise ConnectionError("the server has closed the connection")
 
     async def _reply_unless_closed(self, request: Coroutine[Any, Any, Msg]) -> Msg:
         """End a request when the connection ends. The driver would wait for its timeout.

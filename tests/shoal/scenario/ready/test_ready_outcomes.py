@@ -156,6 +156,23 @@ def test_a_dequeued_value_counts_although_no_replica_acknowledges(monkeypatch):
     assert (result.outcome, result.numbers_read) == (Outcome.UNKNOWN, (7,))
 
 
+@pytest.mark.parametrize("consistency", ["save", "wait", "local"])
+@pytest.mark.parametrize(("model", "reply"), [("queue", "a space"), ("register", "empty"), ("queue", "")])
+def test_redis_checks_values_at_each_consistency(consistency, model, reply):
+    assert not played(Case("redis", model, reply), consistency=consistency).mistake
+
+
+def test_redis_checks_the_value_of_a_key_that_has_moved(monkeypatch):
+    replies = iter([b"+OK\r\n", b"-MOVED 1 other:6379\r\n", b"+OK\r\n", b"$3\r\n007\r\n"])
+    monkeypatch.setattr(Redis, "answer", lambda self: next(replies) if self.input.read1() else self.take(1))
+    assert call("redis", read, consistency="local").said == "nobody wrote '007'"
+
+
+@pytest.mark.parametrize("system", ["mysql", "postgres"])
+def test_a_table_is_found_although_the_driver_converts_no_value(system):
+    assert call(system, lambda session: session.has_store("store")).value is True
+
+
 def test_redis_takes_no_name_whose_data_have_outlived_its_key(monkeypatch):
     def answer(self):
         return b":%d\r\n" % (b"store:0" in (self.input.read1() or self.take(1)))
@@ -171,6 +188,7 @@ def test_redis_takes_no_name_whose_data_have_outlived_its_key(monkeypatch):
     ("system", "server", "old", "new"),
     [
         ("nats", Nats, b"PONG", b"-ERR"),
+        ("nats", Nats, b"PONG", b"PO"),
         ("nats", Nats, b"INFO", b'INFO {"jet'),
         ("etcd", Etcd, b"200", b"HTTP/1.1 200 OK\r\nContent-Le"),
         ("consul", Consul, b"404", http_reply([{"Value": "Nw=="}])[:-1]),

@@ -9,7 +9,13 @@ import struct
 from tests.tools.known_truth.replies.store import Connection, Refused
 
 Column = list[bytes | None]
-CONSTANTS = {"select pg_is_in_recovery": b"f", "select count": b"0", "select @@read_only": b"0"}
+CONSTANTS = {
+    "select pg_is_in_recovery": b"f",
+    "select count": b"0",
+    "select @@read_only": b"0",
+    "select to_regclass": b"t",
+    "show tables": b"store",
+}
 
 
 class _Sql(Connection):

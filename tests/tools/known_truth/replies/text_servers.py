@@ -21,12 +21,12 @@ class Redis(Connection):
     def answer(self) -> bytes:
         words = [self.take(int(self.take_line()[1:]) + 2)[:-2] for _ in range(int(self.take_line()[1:]))]
         match words:
-            case [b"AUTH", *_]:
+            case [b"AUTH" | b"SAVE", *_]:
                 return b"+OK\r\n"
             case [b"ROLE"]:
                 return b"*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n"
-            case [b"LLEN", _]:
-                return b":1\r\n"  # so that each final read dequeues
+            case [b"LLEN" | b"WAIT", *_]:
+                return b":1\r\n"  # each final read dequeues, and a replica has each write
             case [b"GET" | b"LPOP", name]:
                 return self._encode(next(iter(self.read(self._key(name))), None))
             case [b"SMEMBERS" | b"LRANGE", name, *_]:
