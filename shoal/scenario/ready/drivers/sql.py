@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any, ClassVar, NamedTuple
 
 from shoal.scenario.models.base import Request
-from shoal.scenario.ready.session import OTHER_VALUE, NoEffect, NotANumber, NotPrimary, Session, Value
+from shoal.scenario.ready.session import OTHER_VALUE, NoEffect, NotPrimary, Session, Value
 
 
 class Rows(NamedTuple):
@@ -65,7 +65,7 @@ class SqlSession(Session):
         try:
             return [value for (value,) in self.execute(f"select v from {source}").rows]
         except UnicodeDecodeError as error:
-            raise NotANumber(error.object) from None
+            return [error.object]  # no number, so the parser refuses it, and that ends the session
 
     def write(self, store: str, key: int, request: Request) -> None:
         self.require_primary()
