@@ -7,6 +7,7 @@ import re
 import shlex
 import shutil
 import sys
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -32,6 +33,7 @@ from shoal.scenario.schema.model import is_local_exec_step
 from shoal.scenario.schema.saved_finding import ANY_FAILURE, FINDING_KINDS, OUTAGE_S_MAX, SavedFinding
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.findings import TryFinding
+from shoal.trial.judge.ids import UNEXPLAINED, broad_id
 from shoal.trial.labels import for_display
 from shoal.trial.live.deployment import require_published_ports_free
 from shoal.trial.live.hosting import run_experiments_on_live_cluster
@@ -133,7 +135,7 @@ def _check_options(files: Sequence[Path], options: TryCommandOptions) -> None:
         raise Unsupported("--test-report needs tests: write their command after --")
     for accepted in options.accepted:
         kind, _, subject = accepted.partition(":")
-        if kind not in FINDING_KINDS or not subject:
+        if kind not in (*FINDING_KINDS, UNEXPLAINED) or not subject:
             raise Unsupported(
                 f'"{accepted}" is no id of a finding: copy one from the output, such as crash:web'
             )
@@ -169,9 +171,7 @@ class TryCommand:
         recorder = self.runner.recorder
         if is_interrupted:
             recorder.update(stopped="it was interrupted")
-        for accepted in self.runner.options.accepted:
-            if not (recorder.known(accepted) or recorder.result.stopped):
-                recorder.add_notes(f"{accepted} is accepted, but this run has not found it")
+        recorder.explain_accepted_ids()
         self._save_named_files()
         result = self._with_saved_scenarios(recorder.result)
         again = " ".join([*self._assignments, suggested_command(known_secrets.shell_command(sys.argv[1:]))])
@@ -187,19 +187,21 @@ class TryCommand:
 
     def _save_named_files(self) -> None:
         recorder, folder = self.runner.recorder, self.scenario_folder.parent / FILES_FOLDER
-        for row in recorder.result.rows:
-            if row.is_bad or row.findings:
-                target = folder / _as_file_name(known_secrets.mask_text(row.name))
-                recorder.add_notes(*recorder.named_files.save_lost(row.output, target))
+        outputs = [(row.name, row.output) for row in recorder.result.rows if row.is_bad or row.findings]
+        outputs += [(seen.experiment, seen.output) for seen in recorder.result.unexplained]
+        for name, output in outputs:
+            target = folder / _as_file_name(known_secrets.mask_text(name))
+            recorder.add_notes(*recorder.named_files.save_lost(output, target))
 
     def _with_saved_scenarios(self, result: TryCommandResult) -> TryCommandResult:
-        files = {}
+        files, counts = {}, Counter(broad_id(found.id) for found in result.findings)
         for found in result.findings:
             experiments = self.runner.recorder.reproductions[found.id]
             saved = SavedFinding(
                 kind=found.kind, service=found.service, callee=found.callee, experiments=experiments
             )
-            files[found.id] = self._save_scenario(saved, found.id)
+            name = broad_id(found.id) if counts[broad_id(found.id)] == 1 else found.id
+            files[found.id] = self._save_scenario(saved, name)
         failing = {found.id for found in result.findings if found.fails_run}
         rows = []
         for row in result.rows:

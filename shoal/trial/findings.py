@@ -31,7 +31,9 @@ class TryFinding(msgspec.Struct, frozen=True, kw_only=True):
     """One weakness of the application."""
 
     id: str
-    """Its name for `--accept`, which is equal in every run: "unsafe-retry:web:redis:RPUSH"."""
+    """Its name for `--accept`, which is equal in every run: "unsafe-retry:web:redis:RPUSH@POST-orders"."""
+    broad_id: str = ""
+    """The part of ``id`` before "@", which accepts the findings of its kind at all places."""
     kind: str
     """One of FINDING_KINDS."""
     severity: Severity
@@ -59,6 +61,21 @@ class TryFinding(msgspec.Struct, frozen=True, kw_only=True):
     """The command that plays the scenario file."""
 
 
+class Unexplained(msgspec.Struct, frozen=True, kw_only=True):
+    """Harm that was seen, and that no finding explains. It makes the run undecided unless it is accepted."""
+
+    id: str
+    """Its name for `--accept`."""
+    summary: str
+    evidence: tuple[str, ...] = ()
+    """Why Shoal could not name the cause, if it knows."""
+    experiment: str = ""
+    calls: tuple[ShownCall, ...] = ()
+    output: str = ""
+    """The end of the output of the failed test run."""
+    is_accepted: bool = False
+
+
 class CallProfile(msgspec.Struct, frozen=True, kw_only=True):
     """How a caller handles trouble with one kind of call. None stands for "not measured"."""
 
@@ -81,7 +98,7 @@ class CallProfile(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class NotTested(msgspec.Struct, frozen=True):
-    """A gap in what was tested: "the calls from api to mail", because "they use TLS"."""
+    """Something that was not tried: "the calls from api to mail", because "they use TLS"."""
 
     what: str
     because: str

@@ -30,7 +30,7 @@ class TryCommandOptions:
     services: tuple[str, ...] = ()
     fail_on: FailOn = "broken"
     accepted: tuple[str, ...] = ()
-    """The ids of the findings that do not fail the run."""
+    """The ids of the findings and of the unexplained harm that do not keep the run from passing."""
     settle_s: float = SETTLE_S
     outage_s: float = OUTAGE_S
     budget_s: float = math.inf

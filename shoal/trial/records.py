@@ -10,6 +10,7 @@ from shoal.judge.verdict import Line
 from shoal.scenario.automatic.comeback import ComebackCheck
 from shoal.trial.evidence.breakage import Symptoms
 from shoal.trial.evidence.calls import Call, Link
+from shoal.trial.evidence.expected_writes import Faults
 from shoal.trial.evidence.jobs import Mark
 from shoal.trial.evidence.lost_writes import Aftermath
 from shoal.trial.evidence.retries import Retry
@@ -44,6 +45,32 @@ class KnownCause:
 @dataclass(frozen=True)
 class Leftovers:
     """The tests have failed just as they do after an interruption that harms no service."""
+
+    failed: UserTestsResult
+
+
+@dataclass(frozen=True)
+class FailedWithoutFault:
+    """The tests have failed after a quiet period, before the experiment had its fault."""
+
+    failed: UserTestsResult
+
+
+@dataclass(frozen=True)
+class UnclearExit:
+    """A program has ended with exit code 0, and the control was too short to show whether it is a job."""
+
+    service: str
+    watched_s: float
+
+
+@dataclass(frozen=True)
+class SecondTry:
+    """After the harm of the run ``first``, a run without the fault, and the id of that fault's repetition."""
+
+    first: UserTestsResult
+    control: UserTestsResult
+    fault: str
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -275,6 +302,9 @@ Observation: TypeAlias = (
     | BrokenOff
     | KnownCause
     | Leftovers
+    | FailedWithoutFault
+    | UnclearExit
+    | SecondTry
     | ProgramsSeen
     | Recovery
     | SilentCallers
@@ -303,6 +333,20 @@ class OwnRestart(NamedTuple):
     was_down: bool
 
 
+@dataclass(frozen=True, kw_only=True)
+class Period:
+    """What has happened on one start of the project, from the experiment's first run ``until`` a time."""
+
+    runs: Sequence[UserTestsResult]
+    """All runs of the tests, also those of controls and of other experiments."""
+    own_runs: Sequence[UserTestsResult]
+    calls: Sequence[Call]
+    """The calls of that time, and of some minutes before it."""
+    until: float
+    is_over: bool
+    """Whether Shoal has given up that start's containers and data."""
+
+
 @dataclass
 class ExperimentRecord:
     """All that the judge learns about one experiment."""
@@ -315,6 +359,16 @@ class ExperimentRecord:
     """The kind of each injected fault, such as "lose-reply", by its id."""
     took_s: float = 0.0
     own_s: float = 0.0
+    periods: list[Period] = field(default_factory=list)
+
+    @property
+    def faults(self) -> Faults:
+        """The faults of calls, by whether the calls have arrived."""
+        names = self.fault_names.items()
+        return Faults(
+            before_arrival=[fault for fault, name in names if name in ("lose-request", "answer")],
+            after_arrival=[fault for fault, name in names if name in ("lose-reply", "hold-reply")],
+        )
 
     def all_of(self, kind: type[Seen]) -> list[Seen]:
         """Return the observations of one kind."""

@@ -7,7 +7,7 @@ from typing import Literal, TypeAlias
 import msgspec
 
 from shoal.judge.verdict import Finding, Line, Verdict
-from shoal.trial.findings import CallProfile, NotTested, TryFinding
+from shoal.trial.findings import CallProfile, NotTested, TryFinding, Unexplained
 
 TESTS = "(tests)"
 """The caller that stands for the user's command, or for Shoal's HTTP probes. No service has this name."""
@@ -60,6 +60,8 @@ class ExperimentResultRow(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the experiment fails the run."""
     findings: tuple[str, ...] = ()
     """The ids of the findings that it has shown."""
+    unexplained: tuple[str, ...] = ()
+    """The ids of the harm that it has shown, and that is neither explained nor accepted."""
     reasons: tuple[str, ...] = ()
     """What was seen, in sentences."""
     failed_tests: tuple[str, ...] = ()
@@ -99,6 +101,7 @@ class TryCommandResult(msgspec.Struct, frozen=True, kw_only=True):
     command: tuple[str, ...] = ()
     """The user's tests; empty if health checks and HTTP ports took their place."""
     findings: tuple[TryFinding, ...] = ()
+    unexplained: tuple[Unexplained, ...] = ()
     calls: tuple[CallProfile, ...] = ()
     not_tested: tuple[NotTested, ...] = ()
     graph: CallGraph = CallGraph()
@@ -118,8 +121,13 @@ class TryCommandResult(msgspec.Struct, frozen=True, kw_only=True):
     lasted_s: float = 0.0
 
     @property
+    def undecided_rows(self) -> list[ExperimentResultRow]:
+        """The experiments that are undecided, without those for which an entry of ``unexplained`` stands."""
+        return [row for row in self.rows if row.effect == "undecided" and not row.unexplained]
+
+    @property
     def verdict(self) -> Verdict:
-        """Failed if a finding or a row fails the run; else undecided if a row is undecided or left out."""
+        """Failed if a finding or a row fails the run; else undecided if any harm or row is still open."""
         failing = [found for found in self.findings if found.fails_run]
         findings = [
             Finding("recovery", found.summary, 0.0, subject=found.experiment or found.service, cause=found.id)
@@ -131,8 +139,11 @@ class TryCommandResult(msgspec.Struct, frozen=True, kw_only=True):
             if row.is_bad and not any(found.id in row.findings for found in failing)
         ]
         undecided = [
-            f"{row.name}: {'; '.join(row.reasons)}" for row in self.rows if row.effect == "undecided"
+            f"{seen.experiment}: {' '.join([seen.summary, *seen.evidence])}"
+            for seen in self.unexplained
+            if not seen.is_accepted
         ]
+        undecided += [f"{row.name}: {'; '.join(row.reasons)}" for row in self.undecided_rows]
         if self.stopped:
             undecided.append(self.stopped)
         return Verdict(tuple(findings), tuple(undecided))

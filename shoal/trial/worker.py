@@ -10,6 +10,7 @@ from shoal.trial.judge.kinds import BROKEN_KINDS
 from shoal.trial.judge.views import counts_in_view, has_new_finding, is_wait_measured, row_from_view
 from shoal.trial.plan.experiment import BESIDE_WAITS, Experiment, Method
 from shoal.trial.procedures.diagnosis import related_history
+from shoal.trial.procedures.harm import examine_harm
 from shoal.trial.procedures.outages import plan_follow_ups
 from shoal.trial.procedures.recovery import VIEW_WAIT_SHARE, recover
 from shoal.trial.procedures.table import carry_out, recording_failure
@@ -77,7 +78,7 @@ class CopyWorker:
                 await self._make(follow_up)
             trial.note(FollowUps(recorder.result.findings[known:]))
         self._unpublished.append(trial)
-        self._publish_finished()
+        await self._publish_finished()
 
     def _may_view_be_broken(self, trial: Trial) -> bool:
         """Return whether a trial has ended with failed tests in a view, which no finding explains."""
@@ -113,12 +114,13 @@ class CopyWorker:
             if trial.is_waiting:
                 trial.note(BrokenOff("Shoal could not end its wait"))
                 trial.is_waiting = False
-        self._publish_finished()
+        await self._publish_finished()
 
-    def _publish_finished(self) -> None:
-        finished = [trial for trial in self._unpublished if not trial.is_waiting]
-        self._unpublished = [trial for trial in self._unpublished if trial.is_waiting]
-        for trial in finished:
+    async def _publish_finished(self) -> None:
+        while trial := next((trial for trial in self._unpublished if not trial.is_waiting), None):
+            async with recording_failure(trial):
+                await examine_harm(trial)
+            self._unpublished = [other for other in self._unpublished if other is not trial]
             self._publish(trial)
 
     def _needs_real_folders(self, trial: Trial, judgement: Judgement) -> bool:
@@ -126,11 +128,11 @@ class CopyWorker:
             return False
         if trial.has_unexamined_harm or self._may_view_be_broken(trial):
             return True
-        return not counts_in_view(judgement, trial.case, trial.listening)
+        return not counts_in_view(judgement, trial.case)
 
     def _leave_to_first_copy(self, trial: Trial, judgement: Judgement) -> None:
         shared, experiment = self._shared, trial.experiment
-        if trial.has_unexamined_harm or has_new_finding(judgement, trial.case):
+        if trial.has_unexamined_harm or judgement.questions or has_new_finding(judgement, trial.case):
             shared.repeats.note_suspicion(experiment, related_history(trial))
         if is_wait_measured(judgement, trial.case):
             shared.waited_out.add(experiment)
@@ -148,7 +150,7 @@ class CopyWorker:
             self._leave_to_first_copy(trial, judgement)
             return
         if doubts and self._may_postpone:
-            shared.recorder.add_findings(judgement)
+            shared.recorder.add_harm(judgement)
             shared.say(f"{experiment.name}: undecided so far; it is repeated at the end")
             self._postponed[experiment] = judgement
             return
@@ -171,5 +173,7 @@ class CopyWorker:
 def _explains_suspicion(trial: Trial, judgement: Judgement) -> bool:
     """Return whether the first copy has shown why an experiment looked broken on a further copy."""
     is_slow = (judgement.row.recovered_s or 0.0) >= VIEW_WAIT_SHARE * trial.options.settle_s / 2
-    has_harm = judgement.confirmed or judgement.undecided or trial.record.all_of(KnownCause)
+    has_harm = (
+        judgement.confirmed or judgement.undecided or judgement.questions or trial.record.all_of(KnownCause)
+    )
     return bool(is_slow or has_harm or judgement.is_skipped)

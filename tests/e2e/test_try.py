@@ -106,7 +106,9 @@ def test_the_four_bugs_of_the_shop_are_found(user, monkeypatch):
     assert process.returncode == 1, progress
     result = json.loads(output)
     assert (result["verdict"], result["stopped"], result["left_out"]) == ("failed", "", [])
-    findings = {found["id"]: found for found in result["findings"] if found["kind"] != "dropped-at-shutdown"}
+    findings = {
+        found["broad_id"]: found for found in result["findings"] if found["kind"] != "dropped-at-shutdown"
+    }
     assert {name: (found["severity"], found["fails_run"]) for name, found in findings.items()} == {
         "unsafe-retry:web:redis:EVAL": ("error", True),
         "stays-broken:worker:redis": ("error", True),
@@ -114,6 +116,10 @@ def test_the_four_bugs_of_the_shop_are_found(user, monkeypatch):
         "no-timeout:web:redis": ("warning", False),
         "no-timeout:proxy:web": ("warning", False),  # nginx waits for longer than this --outage
     }, progress
+    assert (findings["unsafe-retry:web:redis:EVAL"]["id"].partition("@")[2][:4], result["unexplained"]) == (
+        "POST",
+        [],
+    )
     calls = {call["kind"]: call for call in result["calls"]}
     assert (calls["EVAL"]["retries"], calls["INCR"]["is_optional"]) == (2, True)
     assert list((user.folder / "home").glob("*play*/")) == []

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TypeAlias
 
 from shoal.scenario.schema import model
 from shoal.trial.evidence.calls import Call, Link
+from shoal.trial.evidence.expected_writes import WriteCounter
 from shoal.trial.evidence.jobs import Mark, Message
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.evidence.usual import UsualCalls
@@ -43,6 +44,21 @@ class FaultFreeBaseline:
     """The messages of those services while no tests run."""
     workers: tuple[str, ...] = ()
     """The services that take jobs while the tests run, and serve at most reads such as a health check."""
+    calls: Sequence[Call] = ()
+    """The calls of the usual runs, and of the time between and after them."""
+
+    @cached_property
+    def writes(self) -> WriteCounter:
+        """The writes that the tests cause in requests and in jobs."""
+        testers = {request.caller for request in self.usual.runs[-1].requests}
+        of_jobs = {site for worker in self.idle for site in self.writes_of_job(worker) if not site.parent}
+        sites = [
+            site
+            for site in self.usual.sites
+            if site.is_write and not site.is_blocking and site.link.caller not in testers
+            if site in of_jobs or site.serves_write or (site.parent and not site.kind)
+        ]
+        return WriteCounter(self.usual, sites, self.calls, self.is_routine)
 
     def is_routine(self, call: Call) -> bool:
         """Return whether a service also makes a call of this kind and size while no tests run."""
@@ -57,6 +73,17 @@ class FaultFreeBaseline:
             for site in self.usual.sites
             if site.link.caller == worker and site.is_write and not site.is_blocking
             if (site.link.callee, site.kind) not in routine - of_jobs
+        ]
+
+    def reads_of_job(self, worker: str) -> list[CallSite]:
+        """Return the reads that a worker makes for a job, with a kind that it also uses to look for jobs."""
+        routine = {(message.mark.callee, message.mark.kind) for message in self.idle[worker]}
+        of_jobs = {(mark.callee, mark.kind) for mark in self.marks[worker] if not mark.is_received}
+        return [
+            replace(site, skip=0, is_in_job=True)
+            for site in self.usual.sites
+            if site.link.caller == worker and site.kind and not (site.is_write or site.is_blocking)
+            if (site.link.callee, site.kind) in routine & of_jobs
         ]
 
     @cached_property

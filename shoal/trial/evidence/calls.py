@@ -138,6 +138,17 @@ def verb_of(kind: str) -> str:
     return kind.partition(" ")[0]
 
 
+def verb_and_table(call: Call) -> list[str]:
+    """Return ["INSERT", "orders"] for "COMMIT of INSERT orders", and nothing if a kind names no table."""
+    words = call.kind.split()
+    return words[-2:] if call.traits.kinds_name_tables and len(words) > 1 else []
+
+
+def is_same_statement(call: Call, other: Call) -> bool:
+    """Return whether two calls do the same to the same table, be it in a transaction or not."""
+    return bool(verb_and_table(call)) and verb_and_table(call) == verb_and_table(other)
+
+
 def has_size_like(call: Call, sizes: Iterable[int]) -> bool:
     """Return whether a request has about one of these sizes, which is all that shows of an unread call."""
     return any(abs(call.request_size - size) <= SIZE_BYTES + SIZE_SHARE * size for size in sizes)

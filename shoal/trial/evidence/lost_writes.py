@@ -8,7 +8,16 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from shoal.trial.evidence.baseline import FaultFreeBaseline
-from shoal.trial.evidence.calls import Call, encloses, has_size_like, is_troubled, link_of, served_until
+from shoal.trial.evidence.calls import (
+    Call,
+    encloses,
+    has_size_like,
+    is_same_statement,
+    is_troubled,
+    link_of,
+    served_until,
+    verb_and_table,
+)
 from shoal.trial.evidence.retries import find_retry
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.evidence.sites import CallSite
@@ -72,7 +81,7 @@ def attempts_to_fail(faulted: FaultedRun, site: CallSite) -> int:
     """
     hits = faulted.run.hits_of(faulted.fault)
     requests = [site.request_behind(hit, faulted.run.tree) for hit in hits]
-    if not site.is_write or requests[0] is None:
+    if not (site.is_write or site.serves_write) or requests[0] is None:
         return 0
     own = [hit for hit, request in zip(hits, requests, strict=True) if request is requests[0]]
     if requests[0].outcome == "ok":
@@ -175,7 +184,7 @@ class Aftermath:
             return call.connection is not hit.connection and has_size_like(call, sizes)
         if call.key_digest and hit.key_digest and call.key_digest != hit.key_digest:
             return False
-        return usual.kind_of(call) == site.kind or _is_same_statement(call, hit)
+        return usual.kind_of(call) == site.kind or is_same_statement(call, hit)
 
     def _compensates(self, later: Call, write: Call) -> bool:
         """Return whether a later write undoes an earlier write of the request, or finishes its work."""
@@ -183,28 +192,18 @@ class Aftermath:
         if self.tree.root_of(later) is self.tree.root_of(write):
             return is_same_target
         if self.baseline.is_routine(later):  # a periodic clean-up looks the same whether or not it has work
-            is_poll = later.caller in self.baseline.workers and _verb_and_table(later)[:1] != ["DELETE"]
-            return (is_same_target and not is_poll) or _is_same_statement(later, self.faulted.hit)
+            is_poll = later.caller in self.baseline.workers and verb_and_table(later)[:1] != ["DELETE"]
+            return (is_same_target and not is_poll) or is_same_statement(later, self.faulted.hit)
         # The jobs that the earlier write sets off are no repair.
         return is_same_target and not self.baseline.usual.is_background_work(later)
 
 
-def _verb_and_table(call: Call) -> list[str]:
-    """Return ["INSERT", "orders"] for "COMMIT of INSERT orders", and nothing if a kind names no table."""
-    words = call.kind.split()
-    return words[-2:] if call.traits.kinds_name_tables and len(words) > 1 else []
-
-
 def _prepares_table(call: Call) -> bool:
     """Return whether a write only creates a table or an index, as some requests do before they fill it."""
-    verb = (_verb_and_table(call) or [call.kind])[0]
+    verb = (verb_and_table(call) or [call.kind])[0]
     return call.traits.kinds_name_tables and verb.upper() in ("CREATE", "CREATEINDEXES")
-
-
-def _is_same_statement(call: Call, other: Call) -> bool:
-    return bool(_verb_and_table(call)) and _verb_and_table(call) == _verb_and_table(other)
 
 
 def _target_of(call: Call) -> tuple[list[str], int]:
     """Return the table and the key that a write changes, as far as its protocol shows them."""
-    return _verb_and_table(call)[1:], call.key_digest
+    return verb_and_table(call)[1:], call.key_digest

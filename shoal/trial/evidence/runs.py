@@ -27,6 +27,8 @@ class UserTestsResult:
     """The trouble of Shoal or of the machine that keeps the run from being evidence."""
     was_paused: bool = False
     """Whether Shoal has paused the tests, which by itself can make them fail."""
+    was_turned_away: bool = False
+    """Whether a failed run could not connect to a service that it calls, which leaves no call."""
     calls: Sequence[Call] = ()
     """All calls that began during the run, in order."""
     requests: Sequence[Call] = ()

@@ -34,6 +34,10 @@ class CallSite:
     """Such as "RPUSH"; "" if the call cannot be read."""
     skip: int = 0
     """How many calls that match the kind come before it in a run."""
+    number: int = 1
+    """Its place among the sites of its kind in one request, or in one job."""
+    is_in_job: bool = False
+    """Whether it stands only for those calls of its kind that a worker makes after it has taken a job."""
     is_write: bool = False
     """Whether it is tried as a write. An unread call is, unless it is made for a read."""
     is_effect_unknown: bool = False
@@ -63,6 +67,8 @@ class CallSite:
     def label(self) -> str:
         """The site's name in the name of an experiment: "RPUSH", "2nd RPUSH", "a call" or "2nd call"."""
         number = self.skip + 1
+        if self.is_in_job:
+            return f"{self.kind} of a job"
         if number == 1:
             return self.kind or "a call"
         suffix = "th" if number // 10 % 10 == 1 else {1: "st", 2: "nd", 3: "rd"}.get(number % 10, "th")
@@ -103,26 +109,32 @@ def find_sites(
     runs: Sequence[UserTestsResult], kind_of: Callable[[Call], str], regular: Collection[tuple[Link, str]]
 ) -> Iterator[CallSite]:
     """Yield the sites of the ``regular`` kinds of call, in the order of their calls."""
-    sites_by_run = [_sites_of_run(run, kind_of, regular) for run in runs]
+    found = [_sites_of_run(run, kind_of, regular) for run in runs]
+    sites_by_run, (_, jobs) = [sites for sites, _ in found], found[-1]
+    numbers: Counter[tuple[Link, str, str, int]] = Counter()
     for place, site in sites_by_run[-1].items():
         alike = [sites[place] for sites in sites_by_run if place in sites]
         if len(alike) < len(runs) and (site.is_awaited or (site.is_write and not site.kind)):
             continue  # a call of the background has come here by chance
-        if site.kind:
-            yield site
-        else:  # in some runs, a heartbeat comes before it
-            yield replace(site, skip=min(other.skip for other in alike))
+        key = site.link, site.kind, site.parent, jobs[place]
+        numbers[key] += 1
+        # In some runs, a heartbeat comes before an unread call.
+        skip = site.skip if site.kind else min(other.skip for other in alike)
+        yield replace(site, skip=skip, number=numbers[key])
 
 
 def _sites_of_run(
     run: UserTestsResult, kind_of: Callable[[Call], str], regular: Collection[tuple[Link, str]]
-) -> dict[_Place, CallSite]:
+) -> tuple[dict[_Place, CallSite], dict[_Place, int]]:
+    """Return the sites of a run, and for each of them how often its worker had asked for a job before."""
     calls = [call for call in run.calls if is_work(call)]
     totals = Counter((link_of(call), kind_of(call), run.tree.awaiting_parent_of(call)) for call in calls)
     turns: Counter[object] = Counter()
     earlier_kinds: defaultdict[Link, KindCounter] = defaultdict(KindCounter)
     requests_with_write: set[Call] = set()
     sites: dict[_Place, CallSite] = {}
+    polls: Counter[str] = Counter()
+    jobs: dict[_Place, int] = {}
     for call in calls:
         site, request = _describe_call(call, run, kind_of)
         link, kind, turn = site.link, site.kind, 0
@@ -130,7 +142,9 @@ def _sites_of_run(
             turns[link, kind, request] += 1
             turn = min(turns[link, kind, request], LOOP_TURNS if kind else UNREAD_TURNS)
         place = _Place(link, kind, site.parent, site.is_one_way, turn)
+        polls[link.caller] += site.is_blocking
         if (link, kind) in regular and place not in sites:
+            jobs[place] = 0 if site.parent else polls[link.caller]
             sites[place] = replace(
                 site,
                 skip=earlier_kinds[link].count_matches(kind or "*"),
@@ -140,7 +154,7 @@ def _sites_of_run(
         earlier_kinds[link].add(kind)
         if request is not None and call.is_write and call.traits.tells_writes:
             requests_with_write.add(request)
-    return sites
+    return sites, jobs
 
 
 def _describe_call(

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from shoal.trial.evidence.calls import ANSWERED, Call, Link, is_troubled, is_work, link_of
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite, find_sites
+from shoal.trial.evidence.tree import CallTree
 
 
 class UsualCalls:
@@ -62,6 +63,23 @@ class UsualCalls:
         """Return the first site that makes calls of this kind, if possible for requests like ``parent``."""
         key, parent_kind = self.key_of(call), self.kind_of(parent) if parent else ""
         return self._first_sites_by_parent.get((*key, parent_kind)) or self._first_sites.get(key)
+
+    def site_at(self, call: Call, tree: CallTree) -> CallSite | None:
+        """Return the site of a call, also if its request or job makes several writes of that kind."""
+        first = self.site_of(call, parent := tree.parent_of(call))
+        if first is None:
+            return None
+        place = first.link, first.kind, first.parent
+        alike = [site for site in self.sites if (site.link, site.kind, site.parent) == place]
+        if not call.kind:
+            return min(alike, key=lambda site: abs(site.size - call.request_size))
+        earlier = {
+            other.request_digest
+            for other in tree.calls
+            if other.began < call.began and first.has_kind_of(other)
+            if not first.is_awaited or tree.parent_of(other) is parent
+        }
+        return alike[min(len(earlier - {call.request_digest}), len(alike) - 1)]
 
     def is_background_work(self, call: Call) -> bool:
         """Return whether each run has a call of this kind for which no request waits."""

@@ -6,15 +6,15 @@ from collections.abc import Iterator
 
 from shoal.trial.evidence.breakage import failure_signature
 from shoal.trial.evidence.calls import Link
-from shoal.trial.evidence.runs import describe_failure
+from shoal.trial.evidence.runs import UserTestsResult, describe_failure
 from shoal.trial.findings import NotTested, TryFinding
 from shoal.trial.judge.conclusions import Case, Conclusion, Confirmed, Remark, RowFields, Undecided
+from shoal.trial.judge.ids import BACKGROUND, finding_id
 from shoal.trial.judge.kinds import BROKEN_KINDS, new_finding
 from shoal.trial.plan.experiment import Method
 from shoal.trial.records import Breakage, FollowUps, KnownCause, Recovery
 
 NAMED_CALLS_MAX = 3
-LEFTOVERS = "the tests fail on what an interrupted run leaves behind; give them new names in each run"
 DAMAGE_REMEDY = (
     "Leave nothing behind that blocks later requests: give a lock its expiry in the command that takes it, "
     "and make writes that belong together in one transaction."
@@ -73,9 +73,26 @@ def servers_of_culprit(seen: Breakage, case: Case) -> list[str]:
     return [callee for callee in callees if callee in case.experiment.services]
 
 
-def gap_for_leftovers(case: Case) -> NotTested:
-    """Return the gap that the tests' own leftovers hide whether the application has recovered."""
-    return NotTested(f'the recovery from "{case.experiment.name}"', LEFTOVERS)
+def symptom_of(run: UserTestsResult, case: Case) -> tuple[str, list[str]]:
+    """Return the service and the place at which a run first differs from the usual runs.
+
+    The place is the first request with an unusual answer, and the last call for it. Unlike the fault, it is
+    the same for all experiments that set off one bug.
+    """
+    usual, experiment = case.usual, case.experiment
+    for request in run.requests:
+        if not usual.is_usual_answer(request):
+            inner = [call for call in run.calls if call is not request and run.tree.root_of(call) is request]
+            return request.callee, [usual.kind_of(call) or "call" for call in (request, *inner[-1:])]
+    parent = experiment.site.parent if experiment.site else ""
+    return experiment.caller or experiment.service, [parent or BACKGROUND]
+
+
+def is_leftover(seen: Breakage, case: Case) -> bool:
+    """Return whether the tests fail just as they do after a control that has harmed no service."""
+    failed = (control.later for control in seen.damage_controls if control.later.problem)
+    signatures = [failure_signature(run, case.usual) for run in failed]
+    return seen.is_known_leftover or failure_signature(seen.last, case.usual) in signatures
 
 
 def judge_recovery(seen: Recovery) -> Conclusion:
@@ -98,34 +115,37 @@ def judge_known_cause(seen: KnownCause, case: Case) -> Iterator[Conclusion]:
 
 
 def judge_breakage(seen: Breakage, case: Case) -> Iterator[Conclusion]:
-    """Name the cause of a lasting failure, or leave the experiment undecided."""
+    """Name the cause of a lasting failure, or say why that is not possible."""
     last = seen.last
     yield RowFields({"new_lines": seen.lines, "failed_tests": last.failed_tests, "output": last.output})
-    signatures = [
-        failure_signature(control.later, case.usual)
-        for control in seen.damage_controls
-        if control.later.problem
-    ]
     if last.doubt:
         yield Undecided(f"{last.doubt}. So this does not count: {describe_breakage(seen)}", may_repeat=True)
-    elif seen.lifetime_s:
-        because = f"the tests fail while a key is left that expires only after {seen.lifetime_s:g} s"
-        yield NotTested(f'the recovery from "{case.experiment.name}"', because)
-    elif seen.is_known_leftover or failure_signature(last, case.usual) in signatures:
-        yield gap_for_leftovers(case)
+    elif is_leftover(seen, case):
+        return
     elif seen.wears_out:
-        yield Undecided("the tests also begin to fail without a fault, if they run as often")
-    elif do_controls_show_damage(seen):
+        yield Remark("The tests also begin to fail without a fault, if they run as often.")
+    elif do_controls_show_damage(seen) or (seen.lifetime_s and not seen.may_be_leftovers):
         yield Confirmed(_damaged_data(seen, case), last, "stays broken")
-    elif may_be_damaged_data(seen, case):
-        yield Undecided(
-            "the tests keep failing on the stored data: either the fault has damaged it, "
-            "or the tests fail on what their failed run has left behind"
+    elif seen.lifetime_s or may_be_damaged_data(seen, case):
+        yield Remark(
+            "Either the fault has damaged the stored data, "
+            "or the tests fail on what their failed run has left behind."
         )
+    elif accepted := _accepted_breakage(seen, case):
+        yield Remark(f"This may be {accepted.id} again, or another bug that it hides.")
     elif seen.culprit:
         yield from _judge_culprit(seen, case)
     else:
         yield Confirmed(_beyond_restarts(seen, case), last, "stays broken")
+
+
+def _accepted_breakage(seen: Breakage, case: Case) -> TryFinding | None:
+    """Return the accepted finding that the culprit does not reconnect, if that may be the only cause."""
+    link = _broken_link(seen, case)
+    known = case.known.get(finding_id("stays-broken", *link))
+    if known is None or not known.is_accepted or case.experiment.method is Method.LOSE_HOST:
+        return None  # after a lost host, Shoal gets here only if the culprit has not noticed the loss
+    return known if _broken_caller(seen, link, case).id != known.id else None
 
 
 def _judge_culprit(seen: Breakage, case: Case) -> Iterator[Confirmed]:
@@ -191,19 +211,22 @@ def _broken_caller(seen: Breakage, link: Link, case: Case) -> TryFinding:
 def _damaged_data(seen: Breakage, case: Case) -> TryFinding:
     assert seen.faulted is not None
     service = seen.faulted.hit.caller
-    restarts = f"Only a restart of {seen.culprit} clears it." if seen.culprit else "No restart repairs it."
+    duration = f"Only a restart of {seen.culprit} clears it." if seen.culprit else "No restart repairs it."
+    if seen.lifetime_s:
+        duration = f"It is a key that expires only after {seen.lifetime_s:g} s."
+    control = "Control: the tests passed as many times without the fault."
+    if seen.damage_controls:
+        control = "Control: the tests recovered from the same interruption when it left nothing half done."
     return new_finding(
         "lasting-damage",
         service,
         f"After {case.describe_event()}, {service} leaves data behind on which the tests keep failing. "
-        f"{restarts}",
+        f"{duration}",
+        place=symptom_of(seen.last, case)[1],
         remedy=DAMAGE_REMEDY,
-        evidence=(
-            describe_breakage(seen),
-            "Control: the tests recovered from the same interruption when it left nothing half done.",
-        ),
+        evidence=(describe_breakage(seen), control),
         calls=case.shown_calls(seen.faulted.run, seen.last),
-        control_calls=case.shown_calls(*seen.damage_controls[0]),
+        control_calls=case.shown_calls(*next(iter(seen.damage_controls), ())),
         log_lines=seen.lines,
     )
 
@@ -218,6 +241,7 @@ def _beyond_restarts(seen: Breakage, case: Case) -> TryFinding:
         "lasting-damage",
         service,
         f"{subject} after {case.describe_event()}. No restart repairs it.",
+        place=["start"] if ailing else symptom_of(seen.last, case)[1],
         evidence=(describe_breakage(seen), f"Control: each service was restarted in turn.{control}"),
         calls=case.shown_calls(seen.last),
         log_lines=seen.lines,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
@@ -11,7 +11,7 @@ from shoal.trial.evidence.calls import is_work
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.evidence.usual import UsualCalls
-from shoal.trial.findings import NotTested, ShownCall, TryFinding
+from shoal.trial.findings import NotTested, ShownCall, TryFinding, Unexplained
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment
 from shoal.trial.records import ExperimentRecord
@@ -28,8 +28,8 @@ class Case:
     record: ExperimentRecord
     baseline: FaultFreeBaseline
     options: TryCommandOptions
-    known: Collection[str] = ()
-    """The ids of the findings that other experiments have put beyond doubt."""
+    known: Mapping[str, TryFinding] = field(default_factory=dict)
+    """The findings that other experiments have put beyond doubt, by id."""
 
     @property
     def experiment(self) -> Experiment:
@@ -94,6 +94,16 @@ class Undecided:
 
 
 @dataclass(frozen=True)
+class OpenQuestion:
+    """Harm that its own experiment has not explained. The finding of another experiment still may."""
+
+    seen: Unexplained
+    is_explained_by: Callable[[TryFinding], bool]
+    doubt: str = ""
+    """The trouble of Shoal or of the machine that may have caused it."""
+
+
+@dataclass(frozen=True)
 class Measured:
     """Fields of the CallProfile of a site's calls."""
 
@@ -127,5 +137,6 @@ class Judgement:
     gaps: list[NotTested] = field(default_factory=list)
     measurements: list[Measured] = field(default_factory=list)
     undecided: list[Undecided] = field(default_factory=list)
+    questions: list[OpenQuestion] = field(default_factory=list)
     is_skipped: bool = False
     """Whether the experiment has shown nothing, so that it gets no row."""

@@ -13,11 +13,14 @@ from shoal.trial.evidence.lost_writes import request_reported_as_done
 from shoal.trial.evidence.runs import UserTestsResult, describe_failure
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.findings import NotTested, TryFinding
-from shoal.trial.judge.conclusions import Case, Conclusion, Confirmed, Measured, Undecided
+from shoal.trial.judge.conclusions import Case, Conclusion, Confirmed, Measured, Remark, Undecided
+from shoal.trial.judge.ids import place_of
 from shoal.trial.judge.kinds import new_finding
 from shoal.trial.plan.experiment import Method
 from shoal.trial.records import IdleConnectionsDropped, QuietRestart, ReplyCut, ReplyMixedUp, Waited
 
+CUT_SHORT = "cut-short"
+"""Ends the id of a caller that checks for errors, but not the length of a reply."""
 CONNECTING = "connecting"
 """Stands for the kind of call where the timeout for a new connection is shown."""
 
@@ -106,8 +109,7 @@ def judge_cut_reply(seen: ReplyCut, case: Case) -> Iterator[Conclusion]:
     site, run = case.site, seen.second.run
     caller, callee = site.link
     if request_reported_as_done(seen.control, site, case.usual):
-        what = f"whether {caller} notices an incomplete reply to {site.kind}"
-        yield NotTested(what, "it also reports success without any reply", kind="false-success")
+        yield Remark(f"{caller} also reports success without any reply to {site.kind}.")
     elif not request_reported_as_done(seen.second, site, case.usual):
         yield Undecided(f"{caller} accepted an incomplete reply once, but not again", may_repeat=True)
     else:
@@ -118,6 +120,7 @@ def judge_cut_reply(seen: ReplyCut, case: Case) -> Iterator[Conclusion]:
             f"Then {describe_failure(run)}.",
             callee,
             site.kind,
+            place=(*place_of(site), CUT_SHORT),
             remedy="Compare the size of the body with Content-Length, or use an HTTP client that does.",
             evidence=("That happened in 2 of 2 tries. Control: it did not when the whole reply was lost.",),
             calls=case.shown_calls(run),

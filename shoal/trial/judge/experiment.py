@@ -9,8 +9,9 @@ from msgspec.structs import replace
 
 from shoal.trial import records
 from shoal.trial.evidence.runs import UserTestsResult, describe_failure
-from shoal.trial.findings import NotTested
+from shoal.trial.findings import NotTested, TryFinding
 from shoal.trial.judge import breakage, connections, jobs, programs, repetitions, writes
+from shoal.trial.judge.causes import confirm_causes
 from shoal.trial.judge.conclusions import (
     Case,
     Conclusion,
@@ -21,6 +22,8 @@ from shoal.trial.judge.conclusions import (
     RowFields,
     Undecided,
 )
+from shoal.trial.judge.harm import find_harm
+from shoal.trial.judge.unexplained import is_explained, open_questions
 from shoal.trial.result import Effect, ExperimentResultRow
 
 
@@ -31,13 +34,35 @@ def judge_experiment(case: Case) -> Judgement:
     for observation in record.observations:
         for conclusion in _judge_observation(observation, case):
             _add_conclusion(judgement, conclusion, case)
+    _enforce_explanations(judgement, case)
     failure = next((run for run in record.runs if run.problem and not run.was_paused), None)
     if failure is not None and failure.doubt and case.options.fail_on == "fails":
         judgement.undecided.append(_discounted(failure.doubt, describe_failure(failure)))
-    has_result = bool(judgement.confirmed or judgement.undecided)
+    has_result = bool(judgement.confirmed or judgement.undecided or judgement.questions)
     judgement.is_skipped = bool(record.all_of(records.NotMet)) and not has_result
     judgement.row = _finished_row(judgement, record, failure)
     return judgement
+
+
+def causes_of(judgement: Judgement, case: Case) -> list[TryFinding]:
+    """Return the findings that an experiment has shown, or has set off again."""
+    known = (found for seen in case.record.all_of(records.KnownCause) for found in seen.findings)
+    return [*(confirmed.finding for confirmed in judgement.confirmed), *known]
+
+
+def _enforce_explanations(judgement: Judgement, case: Case) -> None:
+    """Keep an experiment from passing with harm that no finding explains. This rule comes last."""
+    harms = list(find_harm(case))
+    for confirmed in confirm_causes(harms, case):
+        _add_conclusion(judgement, confirmed, case)
+    causes = causes_of(judgement, case)
+    unexplained = [harm for harm in harms if not is_explained(harm, causes, case)]
+    remarks = [*(undecided.reason for undecided in judgement.undecided), *judgement.row.reasons]
+    for question in open_questions(unexplained, remarks, case):
+        if not question.doubt:
+            judgement.questions.append(question)
+        elif not judgement.undecided:
+            judgement.undecided.append(_discounted(question.doubt, question.seen.summary))
 
 
 def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclusion]:
@@ -53,8 +78,8 @@ def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclu
             yield RowFields({"silent_callers": seen.services})
         case records.KnownCause():
             yield from breakage.judge_known_cause(seen, case)
-        case records.Leftovers():
-            yield breakage.gap_for_leftovers(case)
+        case records.Leftovers() | records.FailedWithoutFault() | records.UnclearExit() | records.SecondTry():
+            pass  # the last rule judges them
         case records.Breakage():
             yield from breakage.judge_breakage(seen, case)
         case records.FollowUps():

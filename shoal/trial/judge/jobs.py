@@ -11,6 +11,9 @@ from shoal.trial.judge.kinds import new_finding
 from shoal.trial.plan.experiment import Method
 from shoal.trial.records import JobInterrupted, StoppedDuringRequest
 
+AT_KILL = "kill"
+"""The place in the id of a job that is not delivered again after a kill."""
+
 
 def judge_interrupted_job(seen: JobInterrupted, case: Case) -> Iterator[Conclusion]:
     """Report a job that the tests miss, and that a worker which works again has not taken again."""
@@ -32,6 +35,7 @@ def judge_interrupted_job(seen: JobInterrupted, case: Case) -> Iterator[Conclusi
         f"it had not taken the job again after {seen.waited_s:.0f} s.",
         seen.first_mark.callee,
         seen.first_mark.kind,
+        place=[AT_KILL] if is_killed else (),
         evidence=(
             f"{worker} was restarted at once and takes new jobs, but {describe_failure(run)}.",
             "Control: the tests passed after a kill of the idle worker.",

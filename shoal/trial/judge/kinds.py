@@ -1,13 +1,13 @@
-"""Gives each finding its id, its severity and its remedy."""
+"""Gives each finding its severity and its remedy."""
 
 from __future__ import annotations
 
-import re
+from collections.abc import Sequence
 from typing import Any
 
-from shoal.masking.known import known_secrets
 from shoal.scenario.schema.saved_finding import ERROR_KINDS
 from shoal.trial.findings import TryFinding
+from shoal.trial.judge.ids import finding_id, is_covered
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.result import TESTS
 
@@ -37,37 +37,25 @@ REMEDIES = {
     "no-restart-policy": "Add `restart: unless-stopped`.",
 }
 """The usual remedy of each kind of finding. A judge that knows the protocol gives a more exact remedy."""
-KINDS_OF_ONE_CALL = ("unsafe-retry", "false-success", "repeated-job", "half-done")
-"""The findings that are repaired call by call. The others are repaired once for a link or a service."""
-KINDS_OF_A_SERVICE = ("crash", "hidden-exit", "dropped-at-shutdown")
 BROKEN_KINDS = ("stays-broken", "stale-address", "gives-up", "dead-connection", "start-order")
 """The findings that a restart of the service repairs."""
 
 
-def finding_id(kind: str, service: str, callee: str = "", call: str = "") -> str:
-    """Return the name of a cause, which needs no quotes in a shell, and holds no known secret."""
-    parts = [
-        kind,
-        service,
-        "" if kind in KINDS_OF_A_SERVICE else callee,
-        known_secrets.mask_text(call) if kind in KINDS_OF_ONE_CALL else "",
-    ]
-    return ":".join("-".join(re.findall(r"[\w.-]+", part.replace("*", "_"))) for part in parts if part)
-
-
-def new_finding(
+def new_finding(  # noqa: PLR0913 - the parts of an id
     kind: str,
     service: str,
     summary: str,
     callee: str = "",
     call: str = "",
     *,
+    place: Sequence[str] = (),
     remedy: str = "",
     **fields: Any,
 ) -> TryFinding:
     """Return a finding with the id, the severity and, unless one is given, the remedy of its kind."""
     return TryFinding(
-        id=finding_id(kind, service, callee, call),
+        id=finding_id(kind, service, callee, call, place),
+        broad_id=finding_id(kind, service, callee, call),
         kind=kind,
         severity="error" if kind in ERROR_KINDS else "warning",
         service=service,
@@ -81,7 +69,7 @@ def new_finding(
 
 def fails_run(finding: TryFinding, options: TryCommandOptions) -> bool:
     """Return whether a finding fails the run under `--fail-on` and `--accept`."""
-    if finding.id in options.accepted:
+    if is_covered(finding.id, options.accepted):
         return False
     if finding.severity == "error" or options.fail_on == "warnings":
         return True

@@ -13,6 +13,7 @@ from shoal.scenario.worlds.exits import FATAL_SIGNALS, ProgramExit
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.findings import TryFinding
 from shoal.trial.judge.conclusions import Case, Conclusion, Confirmed, Undecided
+from shoal.trial.judge.ids import finding_id
 from shoal.trial.judge.kinds import new_finding
 from shoal.trial.plan.experiment import Method
 from shoal.trial.records import Breakage, ExperimentRecord, ProgramsSeen
@@ -157,6 +158,24 @@ class _ProgramJudge:
     def _unclear(self) -> Undecided:
         return Undecided(f"{self.check.program.name} has ended, and Shoal cannot tell why", may_repeat=True)
 
+    def _place_of_exit(self, kind: str, end: ProgramExit) -> tuple[str, str]:
+        """Return how the program has ended, and through which of its callees the fault has reached it."""
+        how = "out-of-memory" if end.is_out_of_memory else FATAL_SIGNALS.get(end.code, f"exit-{end.code}")
+        places = [(how, callee) for callee in self._affected_callees()] or [(how, "")]
+        # Of several servers that had the fault together, the follow-up experiments have shown the right one.
+        known = (place for place in places if finding_id(kind, self.service, place=place) in self.case.known)
+        return next(known, places[0])
+
+    def _affected_callees(self) -> list[str]:
+        experiment, links = self.case.experiment, self.case.baseline.links
+        callees = sorted(link.callee for link in links if link.caller == self.service)
+        affected = set(experiment.services) - {self.service}
+        for _ in links:  # no chain of calls is longer
+            if reached := [callee for callee in callees if callee in affected]:
+                return reached
+            affected |= {link.caller for link in links if link.callee in affected} - {self.service}
+        return []
+
     def _confirmed(
         self, kind: str, predicate: str, end: ProgramExit, remedy: str = "", *, is_certain: bool = False
     ) -> Confirmed:
@@ -168,6 +187,7 @@ class _ProgramJudge:
             self.service,
             f"{self.service} {predicate}",
             absent[0] if kind == "start-order" and len(absent) == 1 else "",
+            place=() if kind == "start-order" else self._place_of_exit(kind, end),
             remedy=remedy,
             evidence=(f"{name} exited: {_message_of(end)}", "It did not exit in the runs without a fault."),
             calls=case.shown_calls(*case.record.runs[:1]),

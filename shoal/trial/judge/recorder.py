@@ -10,8 +10,9 @@ from typing import Any
 from msgspec.structs import replace
 
 from shoal.trial.evidence.sites import CallSite
-from shoal.trial.findings import CallProfile, NotTested, TryFinding
-from shoal.trial.judge.conclusions import Judgement, Measured
+from shoal.trial.findings import CallProfile, NotTested, TryFinding, Unexplained
+from shoal.trial.judge.conclusions import Judgement, Measured, OpenQuestion
+from shoal.trial.judge.ids import is_covered
 from shoal.trial.judge.kinds import fails_run
 from shoal.trial.named_files import NamedFiles
 from shoal.trial.options import ExperimentProgressListener, TryCommandOptions
@@ -35,6 +36,9 @@ class ResultRecorder:
         self.named_files = NamedFiles(options.folder)
         self._began = now()
         self._positions: dict[str, int] = {}
+        self._rows: list[ExperimentResultRow] = []
+        """The rows as their own experiments have left them, before unexplained harm makes them undecided."""
+        self._questions: list[OpenQuestion] = []
 
     @property
     def elapsed_s(self) -> float:
@@ -62,8 +66,20 @@ class ResultRecorder:
         self.update(left_out=tuple(names))
 
     def known(self, finding: str) -> TryFinding | None:
-        """Return the finding with this id, if it has been reported."""
-        return next((found for found in self.result.findings if found.id == finding), None)
+        """Return the first reported finding that an exact or a broad id covers."""
+        return next((found for found in self.result.findings if is_covered(found.id, [finding])), None)
+
+    def explain_accepted_ids(self) -> None:
+        """Note each accepted id that covers nothing in a complete run, or that covers several findings."""
+        reported = [found.id for found in self.result.findings] + [
+            seen.id for seen in self.result.unexplained
+        ]
+        for accepted in self._options.accepted:
+            covered = [exact for exact in reported if is_covered(exact, [accepted])]
+            if len(covered) > 1:
+                self.add_notes(f"{accepted} covers {len(covered)} findings: {', '.join(covered)}")
+            elif not (covered or self.result.stopped):
+                self.add_notes(f"{accepted} is accepted, but this run has not found it")
 
     def add_findings(self, judgement: Judgement) -> None:
         """Record the findings of an experiment, which may not be over."""
@@ -72,24 +88,35 @@ class ResultRecorder:
             experiments = [name, *confirmed.earlier, name] if confirmed.earlier else [name]
             self.add_finding(replace(confirmed.finding, experiment=name), experiments)
 
-    def add_conclusions(self, judgement: Judgement) -> None:
-        """Record the findings, gaps and measurements of an experiment."""
+    def add_harm(self, judgement: Judgement) -> None:
+        """Record the findings and the unexplained harm of an attempt. A later attempt takes none back."""
         self.add_findings(judgement)
+        for question in judgement.questions:
+            is_accepted = is_covered(question.seen.id, self._options.accepted)
+            seen = replace(question.seen, experiment=judgement.row.name, is_accepted=is_accepted)
+            self._questions.append(OpenQuestion(seen, question.is_explained_by))
+            self.named_files.keep(seen.output)
+        self._publish_rows_and_questions()
+
+    def add_conclusions(self, judgement: Judgement) -> None:
+        """Record the findings, harm, gaps and measurements of an experiment."""
+        self.add_harm(judgement)
         self.add_gaps(replace(gap, experiment=judgement.row.name) for gap in judgement.gaps)
         self.add_measurements(judgement.measurements)
 
     def add_finding(self, finding: TryFinding, experiments: Sequence[str]) -> None:
         """Record a finding and show it, unless its cause is known."""
-        if self.known(finding.id):
+        if finding.id in self.reproductions:
             return
         finding = replace(
             finding,
-            is_accepted=finding.id in self._options.accepted,
+            is_accepted=is_covered(finding.id, self._options.accepted),
             fails_run=fails_run(finding, self._options),
             found_s=round(self.elapsed_s, 1),
         )
         self.reproductions[finding.id] = tuple(experiments)
         self.update(findings=(*self.result.findings, finding))
+        self._publish_rows_and_questions()
         self._progress.on_finding(finding)
 
     def add_row(self, row: ExperimentResultRow, left_s: float = 0.0) -> None:
@@ -101,17 +128,37 @@ class ResultRecorder:
         row = replace(row, is_bad=is_bad)
         if is_bad or row.findings:
             self.named_files.keep(row.output)
-        rows = sorted((*self.result.rows, row), key=lambda other: self._positions.get(other.name, math.inf))
-        self.update(rows=tuple(rows))
+        self._rows.append(row)
+        self._publish_rows_and_questions()
         self.take_off_plan(row.name)
         self._progress.on_experiment_finished(
-            row, len(self.result.left_out), min(left_s, self._options.budget_s - self.elapsed_s)
+            self._with_open_questions(row),
+            len(self.result.left_out),
+            min(left_s, self._options.budget_s - self.elapsed_s),
         )
+
+    def _publish_rows_and_questions(self) -> None:
+        """Drop the harm that a finding has explained by now, and publish the rest with the rows."""
+        findings = self.result.findings
+        self._questions = [one for one in self._questions if not any(map(one.is_explained_by, findings))]
+        first_of_id: dict[str, Unexplained] = {}
+        for question in self._questions:
+            first_of_id.setdefault(question.seen.id, question.seen)
+        rows = sorted(self._rows, key=lambda row: self._positions.get(row.name, math.inf))
+        self.update(rows=tuple(map(self._with_open_questions, rows)), unexplained=tuple(first_of_id.values()))
+
+    def _with_open_questions(self, row: ExperimentResultRow) -> ExperimentResultRow:
+        own = [question.seen for question in self._questions if question.seen.experiment == row.name]
+        reasons = tuple(dict.fromkeys([*(seen.summary for seen in own), *row.reasons]))
+        if ids := tuple(dict.fromkeys(seen.id for seen in own if not seen.is_accepted)):
+            return replace(row, effect="undecided", reasons=reasons, unexplained=ids)
+        return replace(row, reasons=reasons)
 
     def withdraw_row(self, name: str) -> None:
         """Record that an experiment must be made again."""
-        rows = tuple(row for row in self.result.rows if row.name != name)
-        self.update(rows=rows, left_out=(*self.result.left_out, name))
+        self._rows = [row for row in self._rows if row.name != name]
+        self._publish_rows_and_questions()
+        self.update(left_out=(*self.result.left_out, name))
 
     def take_off_plan(self, name: str) -> None:
         """Record that a planned experiment is done or needless."""

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from shoal.trial.evidence.retries import Retry
 from shoal.trial.evidence.runs import UserTestsResult, describe_failure
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.findings import NotTested
 from shoal.trial.judge.conclusions import Case, Conclusion, Confirmed, Undecided
+from shoal.trial.judge.ids import place_of
 from shoal.trial.judge.kinds import new_finding
 from shoal.trial.plan.experiment import Method
 from shoal.trial.records import RepeatedWrite, Repetition
 
+CLAIM = "claim"
+"""The place in the id of a job that is delivered again after a kill, and is then skipped."""
 CLAIM_REMEDY = "Mark a job as taken or done only in the write that stores its result, or let the mark expire."
 
 
@@ -21,6 +24,15 @@ def kind_of_repetition(attempt: RepeatedWrite, method: Method) -> str:
     if method is not Method.KILL_AFTER_WRITE:
         return "unsafe-retry"
     return "lost-job" if attempt.missing else "repeated-job"
+
+
+def place_of_repetition(attempt: RepeatedWrite, case: Case) -> Sequence[str]:
+    """Return the place in the id of the finding for an attempt that has shown harm."""
+    if attempt.missing:
+        return [CLAIM]
+    is_hit = attempt.write is attempt.faulted.hit
+    site = None if is_hit else case.usual.site_at(attempt.write, attempt.faulted.run.tree)
+    return place_of(site or case.site, is_one_write=True)
 
 
 def judge_repetition(seen: Repetition, case: Case) -> Iterator[Conclusion]:
@@ -59,6 +71,7 @@ def _unfinished_job(
         f"its {missing.kind or 'call'} to {missing.link.callee} never follows.",
         callee,
         case.site.kind,
+        place=[CLAIM],
         remedy=CLAIM_REMEDY,
         evidence=(
             f"In 2 of 2 tries, {describe_failure(run)}.",
@@ -92,6 +105,7 @@ def _harmful_repetition(attempt: RepeatedWrite, control: RepeatedWrite, case: Ca
         summary,
         first.callee,
         case.usual.kind_of(first),
+        place=place_of_repetition(attempt, case),
         evidence=(
             f"{first.callee} got {arrivals} within {1000 * (second.began - first.began):,.0f} ms. "
             f"In 2 of 2 tries, {failure}.",

@@ -28,13 +28,10 @@ def has_new_finding(judgement: Judgement, case: Case) -> bool:
     return any(confirmed.finding.id not in case.known for confirmed in judgement.confirmed)
 
 
-def counts_in_view(judgement: Judgement, case: Case, listening: float) -> bool:
-    """Return False if the first copy must repeat an experiment.
-
-    ``listening`` is when its restarted targets accepted connections again.
-    """
+def counts_in_view(judgement: Judgement, case: Case) -> bool:
+    """Return False if the first copy must repeat an experiment."""
     runs = case.record.runs
-    if judgement.undecided or has_new_finding(judgement, case):
+    if judgement.undecided or judgement.questions or has_new_finding(judgement, case):
         return False
     if not all(case.usual.is_as_thorough(run) for run in runs if not run.problem):
         return False
@@ -46,7 +43,7 @@ def counts_in_view(judgement: Judgement, case: Case, listening: float) -> bool:
     causes = (found for seen in case.record.all_of(records.KnownCause) for found in seen.findings)
     if any(found.kind in WRONG_DATA_KINDS for found in causes):  # wrong data shows in no call
         return True
-    return all(_shows_trouble(run, case.usual) or _lacks_front(run, case, listening) for run in failed)
+    return all(_shows_trouble(run, case.usual) or run.was_turned_away for run in failed)
 
 
 def is_wait_measured(judgement: Judgement, case: Case) -> bool:
@@ -86,17 +83,3 @@ def _shows_trouble(run: UserTestsResult, usual: UsualCalls) -> bool:
     is_work_missing = not usual.background & usual.regular <= set(map(usual.key_of, in_background))
     has_work_failed = any(call.fault or usual.is_in_trouble(call) for call in in_background)
     return (is_work_missing or has_work_failed) and usual.has_usual_answers(run)
-
-
-def _lacks_front(run: UserTestsResult, case: Case, listening: float) -> bool:
-    """Return whether a service that the tests call was down. A refused connection leaves no call."""
-    fronts = {link.callee for link in case.baseline.links if link.caller == TESTS}
-    if run.began < listening and not fronts.isdisjoint(case.experiment.services):
-        return True
-    starts = (
-        check.program.running_since
-        for seen in case.record.all_of(records.ProgramsSeen)
-        for check in seen.checks
-        if seen.services[check.program.name] in fronts
-    )
-    return any(start is not None and run.began < start for start in starts)

@@ -8,7 +8,8 @@ from shoal.trial.evidence.lost_writes import Aftermath, doubt_about_success, req
 from shoal.trial.evidence.retries import count_attempts, fails_without_retry, find_retry, is_retry_storm
 from shoal.trial.evidence.runs import describe_failure
 from shoal.trial.findings import NotTested
-from shoal.trial.judge.conclusions import Case, Conclusion, Confirmed, Measured, Undecided
+from shoal.trial.judge.conclusions import Case, Conclusion, Confirmed, Measured, Remark, Undecided
+from shoal.trial.judge.ids import place_of
 from shoal.trial.judge.kinds import new_finding
 from shoal.trial.plan.experiment import Method
 from shoal.trial.records import CallsFailed, ReplyLost, WriteFailed
@@ -44,11 +45,12 @@ def judge_failed_calls(seen: CallsFailed, case: Case) -> Iterator[Conclusion]:
         "is_optional": None if has_arrived or site.is_blocking else not run.problem,
     }
     yield Measured(site, values)
-    if run.problem and caller in case.baseline.workers and not site.is_blocking:
+    is_counted = any(
+        write.in_time and write.site.link.caller == caller for write in case.baseline.writes.expected
+    )
+    if run.problem and caller in case.baseline.workers and not (site.is_blocking or is_counted):
         what = f"whether {caller} finishes a job after a failed call to {callee}"
-        yield NotTested(
-            what, "the tests gave up before it did, and would have to wait longer", kind="lost-job"
-        )
+        yield NotTested(what, "its jobs end in no write that Shoal can count", kind="lost-job")
     if attempts.pause_s is not None and is_retry_storm(attempts, site, case.baseline.took_s):
         finding = new_finding(
             "retry-storm",
@@ -78,8 +80,7 @@ def judge_failed_write(seen: WriteFailed, case: Case) -> Iterator[Conclusion]:
     site, faulted = case.site, seen.aftermath.faulted
     request = request_reported_as_done(faulted, site, case.usual)
     if request is not None and (doubt := doubt_about_success(request, faulted.run, site, case.usual)):
-        what = f"whether {site.link.caller} hides a failed {site.kind or 'call'}"
-        yield NotTested(what, doubt, kind="false-success")
+        yield Remark(f"{site.link.caller} may hide a failed {site.kind or 'call'}, but {doubt}.")
     kind = suspected_kind(seen.aftermath)
     if kind == "half-done":
         yield _judge_half_done(seen.aftermath, case)
@@ -101,6 +102,7 @@ def _judge_false_success(seen: WriteFailed, case: Case) -> Conclusion:
         f"Then {describe_failure(second.run)}.",
         callee,
         site.kind,
+        place=place_of(site),
         remedy=CONFIRM_REMEDY if site.is_one_way else "",
         evidence=(
             f"{caller} answered {case.usual.kind_of(request)} with {request.status or 'success'} "
@@ -133,6 +135,7 @@ def _judge_half_done(aftermath: Aftermath, case: Case) -> Conclusion:
         f"and its {'next ' if missing == earlier else ''}{missing} to {callee} never follows.",
         callee,
         site.kind,
+        place=place_of(site),
         evidence=tuple(evidence),
         calls=case.shown_calls(aftermath.faulted.run),
         control_calls=case.shown_calls(case.usual.runs[-1]),

@@ -25,6 +25,7 @@ UNREAD_SITES_MAX = 8
 """How many of the unread calls for one kind of request get faults. The last count: the first log in."""
 UNREAD_PER_LINK_MAX = 24
 JOB_WRITES_MAX = 10
+READS_MAX = 8
 
 
 @dataclass(slots=True)
@@ -101,6 +102,9 @@ class _Planner:
         self.targets = [name for name in self._running if not options.services or name in options.services]
         self.links = [link for link in baseline.links if link.caller in (*self._running, *self._testers)]
         self._inner = [link for link in self.links if link.caller != TESTS and link.callee in self._running]
+        self._writes_of_jobs = {
+            site for worker in baseline.workers for site in baseline.writes_of_job(worker)
+        }
         self.plan = Plan()
 
     def is_chosen(self, link: CallGraphEdge) -> bool:
@@ -201,7 +205,7 @@ class _Planner:
             for site in sites[:SITES_MAX]:
                 if not site.is_blocking:
                     self._add(Method.LOSE_REPLY, link.callee, link.caller, site)
-                if site.is_awaited or site is sites[0]:
+                if site.is_awaited or site is sites[0] or site in self._writes_of_jobs:
                     self._add(Method.LOSE_REQUEST, link.callee, link.caller, site)
                 if site.traits.can_be_answered and link.caller != TESTS:
                     self._add(Method.ANSWER_503, link.callee, link.caller, site)
@@ -225,7 +229,7 @@ class _Planner:
         for site in chosen:
             method = Method.LOSE_SILENTLY if site.is_one_way else Method.LOSE_REPLY
             self._add(method, link.callee, link.caller, site)
-            if site.is_awaited:
+            if site.is_awaited or site in self._writes_of_jobs:
                 self._add(Method.LOSE_ONCE, link.callee, link.caller, site)
 
     def _add_connecting(self, link: CallGraphEdge, sites: Sequence[CallSite]) -> None:
@@ -236,12 +240,25 @@ class _Planner:
             site = max(chosen, key=lambda site: site.is_awaited)
             self._add(Method.HOLD_CONNECT, link.callee, link.caller, site)
 
+    def _add_failed_reads(self, link: CallGraphEdge, reads: Sequence[CallSite]) -> None:
+        """Make each read fail, those for writes first. Of those that a proxy passes on, one is enough."""
+        chosen = [*reads[:1], *(site for site in reads[1:] if site.kind != site.parent)]
+        if link.caller in self._baseline.workers:
+            chosen += [
+                site for site in self._baseline.reads_of_job(link.caller) if site.link.callee == link.callee
+            ]
+        chosen.sort(key=lambda site: site.is_awaited and not site.serves_write)
+        if more := chosen[READS_MAX:]:
+            what = f"a failure of {counted(len(more), 'more read')} from {link.caller} to {link.callee}"
+            self._leave_out(what, f"Shoal makes at most {READS_MAX} reads of a link fail")
+        for site in chosen[:READS_MAX]:
+            method = Method.ANSWER_503 if site.traits.can_be_answered else Method.LOSE_REQUEST
+            self._add(method, link.callee, link.caller, site)
+
     def _add_reads_and_holds(self, link: CallGraphEdge, sites: Sequence[CallSite]) -> None:
         awaited_first = sorted(sites, key=lambda site: not site.is_awaited)
         reads = [site for site in awaited_first if site.kind and not site.is_write]
-        for site in reads[:1]:
-            method = Method.ANSWER_503 if site.traits.can_be_answered else Method.LOSE_REQUEST
-            self._add(method, link.callee, link.caller, site)
+        self._add_failed_reads(link, reads)
         # Drivers of stores check the length of a reply. Not every HTTP client does, and a write may store it.
         downloads = [site for site in reads if site.traits.can_be_answered and site.serves_write]
         for site in downloads[:SITES_MAX]:

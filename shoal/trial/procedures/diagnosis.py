@@ -66,8 +66,11 @@ async def diagnose(trial: Trial, after: list[UserTestsResult], ailing: dict[str,
         return
     await trial.stage.run.wait_for_recovery()  # if Shoal's own network is at fault, that excuses the tests
     broken, passes = await _observe(trial, after, ailing), trial.stage.passes
-    if broken.last.doubt or broken.lifetime_s:
+    if broken.last.doubt:
         trial.copy.condition = "spoiled"
+    elif broken.lifetime_s:  # a restart would get the credit if the key expired meanwhile
+        trial.copy.condition = "spoiled"
+        await _make_controls(trial, broken, passes)
     else:
         trial.shared.say(
             f"{trial.experiment.name}: {describe_breakage(broken)} Restarting one service at a time"
@@ -91,7 +94,6 @@ async def _observe(trial: Trial, after: list[UserTestsResult], ailing: dict[str,
     copy, stage, last = trial.copy, trial.stage, after[-1]
     failed = [run for run in after if run.problem][-RECENT_RUNS:] or [last]
     connections = [flow for flow in stage.calls.connections() if flow.opened >= trial.healed]
-    addresses = await stage.addresses()
     printed = await stage.run.testbed.read_container_output()
     interrupted = [run for run in trial.record.runs if run not in after[1:]]
     return Breakage(
@@ -102,9 +104,7 @@ async def _observe(trial: Trial, after: list[UserTestsResult], ailing: dict[str,
         ),
         ailing=ailing,
         ailing_services=list(map(copy.service_of, ailing)),
-        moved={
-            copy.service_of(name) for name, old in trial.old_addresses.items() if addresses.get(name) != old
-        },
+        moved=await trial.moved_services(),
         reconnected={link_of(flow) for flow in connections if flow.is_accepted},
         lines=unusual_log_lines(printed.lines, trial.baseline.log_forms, trial.began),
         earlier=tuple(experiment.name for experiment in related_history(trial)),

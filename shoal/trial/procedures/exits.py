@@ -6,18 +6,13 @@ import dataclasses
 from collections.abc import Callable, Collection, Sequence
 
 from shoal.scenario.automatic.comeback import ComebackCheck
-from shoal.scenario.automatic.crashes import UP_S
 from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.automatic.probes import RecoveryProber
 from shoal.scenario.automatic.programs import Program
 from shoal.trial.judge.programs import ailing_containers, facts_with_baseline, own_exits
-from shoal.trial.procedures.trial import Trial
+from shoal.trial.procedures.late_jobs import may_be_job, sort_into_jobs_and_daemons
+from shoal.trial.procedures.trial import CopyReplaced, Trial
 from shoal.trial.records import ProgramsSeen
-
-JOB_FACTOR = 1.5
-"""A program is a job if it ends again without a fault, within this many times its last duration."""
-JOB_OUTAGES_MAX = 2
-"""That control lasts at most this many times `--outage`."""
 
 
 async def services_that_exited(trial: Trial) -> set[str]:
@@ -44,7 +39,10 @@ async def watch_programs(trial: Trial, settle_s: float) -> dict[str, str]:
 
 
 async def restart_stopped_programs(trial: Trial, spared: Collection[str] = ()) -> list[str]:
-    """Record the programs that nothing will start again, start them, and return their names."""
+    """Record the programs that nothing will start again, start them, and return their names.
+
+    Raises CopyReplaced.
+    """
     copy = trial.copy
     down = set(await trial.stage.exit_codes()) - trial.shared.jobs - set(spared)
     if not down:
@@ -52,28 +50,14 @@ async def restart_stopped_programs(trial: Trial, spared: Collection[str] = ()) -
     checks = await _new_prober(trial, 0.0).inspect_programs(lambda program: program.name in down)
     checks = [check for check in checks if check.state.is_final]
     names, seen = [check.program.name for check in checks], _describe_programs(trial, checks)
+    if unclear := [check.program for check in checks if may_be_job(trial, check.program)]:
+        await sort_into_jobs_and_daemons(trial, unclear)
+        trial.note(dataclasses.replace(seen, jobs=trial.shared.jobs))
+        raise CopyReplaced("Shoal has started the project anew, to tell a job from a daemon")
     await copy.wait_until_listening(set(trial.experiment.services) - set(map(copy.service_of, down)))
     await trial.restart(names)
-    for check in checks:
-        if await _finishes_without_fault(trial, check.program):
-            trial.shared.late_jobs.add(check.program.name)
-    trial.note(dataclasses.replace(seen, jobs=trial.shared.jobs))
+    trial.note(seen)
     return names
-
-
-async def _finishes_without_fault(trial: Trial, program: Program) -> bool:
-    """Tell a job that was slower than the baseline from a server that has given up with exit code 0."""
-    end, stage = program.exits[-1], trial.stage
-    if end.code or end.is_stopped or trial.known("crash", trial.copy.service_of(program.name)):
-        return False
-    limit_s = min(JOB_FACTOR * end.ran_s + UP_S, JOB_OUTAGES_MAX * trial.options.outage_s)
-    trial.shared.say(f"Waiting up to {limit_s:.0f} s to see whether {program.name} also ends without a fault")
-    deadline = stage.now() + limit_s
-    while stage.now() < deadline:
-        await stage.sleep(1.0)
-        if program.name in await stage.exit_codes():
-            return True
-    return False
 
 
 def _new_prober(trial: Trial, settle_s: float) -> RecoveryProber:

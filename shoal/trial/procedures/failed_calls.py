@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import itertools
+
 from msgspec import structs
 
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import AnswerStep, LoseRequestStep
+from shoal.trial.evidence.answers import has_met_error
 from shoal.trial.evidence.lost_writes import Aftermath, attempts_to_fail
 from shoal.trial.evidence.runs import FaultedRun
 from shoal.trial.evidence.tree import CallTree
+from shoal.trial.judge.ids import place_of
 from shoal.trial.judge.writes import UNAVAILABLE, suspected_kind
 from shoal.trial.plan.experiment import Method
 from shoal.trial.procedures.recovery import leave_wrong_data, recover_from_call_fault
@@ -27,7 +31,7 @@ async def fail_calls(trial: Trial) -> None:
     faulted = await trial.run_with_call_fault(step)
     if not step.times:
         trial.note(CallsFailed(faulted))
-        if attempts := attempts_to_fail(faulted, site):
+        if attempts := attempts_to_fail(faulted, site) or _attempts_at_one_place(trial, faulted):
             await leave_wrong_data(trial)
             await trial.begin()
             faulted = await trial.run_with_call_fault(step := structs.replace(step, times=attempts))
@@ -35,6 +39,20 @@ async def fail_calls(trial: Trial) -> None:
         await _examine_failed_write(trial, faulted, step)
     else:
         await recover_from_call_fault(trial, faulted)
+
+
+def _attempts_at_one_place(trial: Trial, faulted: FaultedRun) -> int:
+    """Return to how many calls a fault must be limited to show what this site's error leads to; else 0."""
+    run, fault, first = faulted
+    if not run.problem:
+        return 0
+    hits = run.hits_of(fault)
+    repetitions = trial.baseline.writes.repetitions(run, trial.record.faults)
+    if not trial.site.is_write and any(retry.first.began < first.began for retry in repetitions):
+        return 1  # the caller starts again, and only a second attempt that succeeds shows the harm of that
+    own = list(itertools.takewhile(lambda hit: hit.request_digest == first.request_digest, hits))
+    sites = {trial.usual.site_at(hit, run.tree) for hit in hits}
+    return len(own) if len(sites) > 1 and not has_met_error(run, trial.usual) else 0
 
 
 def _failing_step(trial: Trial) -> AnswerStep | LoseRequestStep:
@@ -57,7 +75,7 @@ async def _examine_failed_write(trial: Trial, faulted: FaultedRun, step: model.A
         )
 
     kind = suspected_kind(aftermath())
-    if kind and (known := trial.known(kind, *site.link, site.kind)):
+    if kind and (known := trial.known(kind, *site.link, site.kind, place_of(site))):
         trial.note(KnownCause([known]))
     else:
         await stage.wait_until(lambda: not suspected_kind(aftermath()), settle_s, POLL_S)

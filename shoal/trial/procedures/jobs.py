@@ -13,6 +13,7 @@ from shoal.trial.evidence.calls import ANSWERED
 from shoal.trial.evidence.jobs import Mark, Message, count_marks, is_job_taken_again, job_marks
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite
+from shoal.trial.judge.causes import REDELIVERY_OUTAGES
 from shoal.trial.plan.experiment import Method
 from shoal.trial.procedures.recovery import leave_wrong_data, recover
 from shoal.trial.procedures.trial import HANG_S, NotMade, Trial, in_background
@@ -23,8 +24,6 @@ from shoal.trial.stage.stage import UNTIL_HEALED
 POLL_S = 0.02
 ACKNOWLEDGE_S = 0.05
 """The time that a worker gets to acknowledge its job, if it does so before the work."""
-REDELIVERY_OUTAGES = 2
-"""A job counts as lost after this many times `--outage`. Queues look for stalled jobs only now and then."""
 
 
 @dataclass

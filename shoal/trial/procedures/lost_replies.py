@@ -11,7 +11,7 @@ from shoal.scenario.schema.call_fault_steps import LoseReplyStep, LoseRequestSte
 from shoal.trial.evidence.jobs import count_marks
 from shoal.trial.evidence.retries import fails_without_retry, retry_with_claim
 from shoal.trial.evidence.runs import FaultedRun
-from shoal.trial.judge.repetitions import kind_of_repetition
+from shoal.trial.judge.repetitions import kind_of_repetition, place_of_repetition
 from shoal.trial.procedures.exits import services_that_exited
 from shoal.trial.procedures.leftovers import interrupt_tests_harmlessly, is_known_leftover
 from shoal.trial.procedures.recovery import SIMPLER_FACTOR, leave_wrong_data, recover, recover_from_call_fault
@@ -62,14 +62,16 @@ async def confirm_repetition(
         is_examined = partial(trial.shared.schedule.is_first_copy_losing_reply, trial.experiment)
         await trial.stage.wait_until(lambda: not is_examined(), SIMPLER_FACTOR * trial.options.settle_s)
     link, kind = trial.usual.key_of(first.write)
-    if known := trial.known(kind_of_repetition(first, trial.experiment.method), *link, kind):
+    place = place_of_repetition(first, trial.case)
+    if known := trial.known(kind_of_repetition(first, trial.experiment.method), *link, kind, place):
         trial.note(KnownCause([known]))
         return
     if trial.stage.has_view:
         trial.has_unexamined_harm = True
         return
     if not await trial.copy.still_works() and await _fails_as_on_leftovers(trial, first):
-        trial.note(Leftovers())
+        assert first.failed is not None
+        trial.note(Leftovers(first.failed))
         return
     await trial.begin()
     second = None

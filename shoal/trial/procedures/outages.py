@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
 
 from shoal.node.chaos.faults import PORTS_MAX, Direction, IpProtocol
 from shoal.node.chaos.kinds import Flows, Mode
@@ -17,6 +18,7 @@ from shoal.trial.plan.choice import running_services
 from shoal.trial.plan.experiment import Experiment, Method
 from shoal.trial.procedures.exits import restart_stopped_programs, services_that_exited
 from shoal.trial.procedures.recovery import recover
+from shoal.trial.procedures.timeouts import drop_new_connections
 from shoal.trial.procedures.trial import HANG_S, RUNS_MAX, UNTOUCHED, Trial, in_background
 from shoal.trial.records import Breakage
 from shoal.trial.stage.stage import POLL_S, UNTIL_HEALED, Inconclusive
@@ -44,8 +46,9 @@ async def interrupt_service(trial: Trial) -> None:
     if method is Method.KILL_REPLICA:
         away = away[:1]
     step_class = model.PauseStep if method is Method.FREEZE else model.KillStep
-    await copy.wait_for_turn()
-    fault = await trial.inject(step_class(containers=away, **UNTIL_HEALED))
+    async with _without_avoided_connections(trial):
+        await copy.wait_for_turn()
+        fault = await trial.inject(step_class(containers=away, **UNTIL_HEALED))
     await _test_and_heal(trial, fault, away, trial.options.outage_s if method is Method.LONG_OUTAGE else 0.0)
     await _wait_for_targets(trial)
     await recover(trial)
@@ -53,13 +56,32 @@ async def interrupt_service(trial: Trial) -> None:
 
 async def move_services(trial: Trial) -> None:
     """Restart services at new addresses."""
-    for service in trial.experiment.services:  # together, they could take each other's addresses
-        containers = trial.copy.containers_of([service])
-        await trial.heal(
-            await trial.inject(model.KillStep(containers=containers, new_address=True, **UNTIL_HEALED))
-        )
+    async with _without_avoided_connections(trial):
+        for service in trial.experiment.services:  # together, they could take each other's addresses
+            containers = trial.copy.containers_of([service])
+            await trial.heal(
+                await trial.inject(model.KillStep(containers=containers, new_address=True, **UNTIL_HEALED))
+            )
     await _wait_for_targets(trial)
     await recover(trial)
+
+
+@asynccontextmanager
+async def _without_avoided_connections(trial: Trial) -> AsyncIterator[None]:
+    """Leave the callers that cannot reconnect without a connection to lose during the `with` body.
+
+    They are restarted while their server does not answer, and the tests make them look up its address.
+    """
+    links = [Link(found.service, found.callee) for found in trial.avoided]
+    faults = [await trial.inject(drop_new_connections(trial, link)) for link in links]
+    if links:
+        callers = sorted({link.caller for link in links})
+        await trial.restart(trial.copy.containers_of(callers))
+        await trial.copy.wait_until_listening(callers)
+        await trial.run_tests()
+    yield
+    if faults:
+        await trial.heal(*faults)
 
 
 async def lose_host(trial: Trial) -> None:

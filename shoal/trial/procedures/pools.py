@@ -15,7 +15,7 @@ from shoal.trial.judge.connections import caller_with_stale_connection
 from shoal.trial.procedures.exits import services_that_exited
 from shoal.trial.procedures.recovery import recover
 from shoal.trial.procedures.trial import RUNS_MAX, NotMade, Trial, in_background
-from shoal.trial.records import IdleConnectionsDropped, QuietRestart
+from shoal.trial.records import FailedWithoutFault, IdleConnectionsDropped, QuietRestart
 from shoal.trial.stage.stage import UNTIL_HEALED
 
 READY_S, CONFIRMING_S = 1.5, 12.0
@@ -50,11 +50,12 @@ async def drop_idle_connections(trial: Trial) -> None:
     link = caller, callee = Link(trial.experiment.caller, trial.experiment.service)
     if copy.idle_connections is None:
         copy.idle_connections = await _wait_for_idle_connections(trial)
-        if copy.idle_connections and (await trial.run_tests()).problem:
+        if copy.idle_connections and (control := await trial.run_tests()).problem:
+            trial.note(FailedWithoutFault(control))
             await recover(trial)
             raise NotMade("the tests fail after a quiet period even without a fault")
     idle = [flow for flow in copy.idle_connections if link_of(flow) == link and flow.closed is None]
-    if not idle or trial.known("dead-connection", *link):
+    if not idle or trial.is_reported("dead-connection", link):
         raise NotMade
     step = PartitionStep(
         containers=copy.containers_of([caller]),

@@ -125,7 +125,7 @@ async def leave_wrong_data(trial: Trial) -> None:
 
 async def _is_data_known_to_be_wrong(trial: Trial, failed: UserTestsResult) -> bool:
     if is_known_leftover(trial, failed):
-        trial.note(Leftovers())
+        trial.note(Leftovers(failed))
     elif finding := known_damage(trial, failed):
         trial.note(KnownCause([finding]))
     else:

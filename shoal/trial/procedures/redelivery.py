@@ -19,7 +19,10 @@ from shoal.trial.evidence.calls import ANSWERED, Call
 from shoal.trial.evidence.jobs import count_marks
 from shoal.trial.evidence.retries import Retry
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
-from shoal.trial.procedures.jobs import REDELIVERY_OUTAGES
+from shoal.trial.findings import TryFinding
+from shoal.trial.judge.causes import REDELIVERY_OUTAGES
+from shoal.trial.judge.jobs import AT_KILL
+from shoal.trial.judge.repetitions import CLAIM
 from shoal.trial.procedures.lost_replies import confirm_repetition
 from shoal.trial.procedures.recovery import recover
 from shoal.trial.procedures.trial import HANG_S, NotMade, Trial, in_background
@@ -42,7 +45,8 @@ async def kill_after_write(trial: Trial) -> None:
     """Kill a worker when a write is done, before it learns that. The control kills it before the write."""
     worker, tester = trial.experiment.caller, trial.options.tester
     findings = trial.shared.recorder.result.findings
-    if lost := [found for found in findings if (found.kind, found.service) == ("lost-job", worker)]:
+    lost = [found for found in findings if (found.kind, found.service) == ("lost-job", worker)]
+    if lost := list(filter(_spares_kills, lost)):
         trial.note(KnownCause(lost))
         raise NotMade
     if worker in trial.shared.without_redelivery:
@@ -59,6 +63,12 @@ async def kill_after_write(trial: Trial) -> None:
     else:
         trial.note(Repetition(first))
         await recover(trial)
+
+
+def _spares_kills(found: TryFinding) -> bool:
+    """Return whether a lost job makes further kills needless. A job that never returns is not done twice."""
+    place = found.id.partition("@")[2]
+    return place == AT_KILL or (place == CLAIM and not found.is_accepted)
 
 
 async def _interrupt_at_write(trial: Trial, *, is_done: bool) -> RepeatedWrite:

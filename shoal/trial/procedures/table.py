@@ -18,9 +18,9 @@ from shoal.trial.procedures import (
     shutdown,
     timeouts,
 )
-from shoal.trial.procedures.known_causes import skip_if_result_is_known
+from shoal.trial.procedures.known_causes import breakages_to_avoid, skip_if_result_is_known
 from shoal.trial.procedures.recovery import recover
-from shoal.trial.procedures.trial import NotMade, Trial
+from shoal.trial.procedures.trial import CopyReplaced, NotMade, Trial
 from shoal.trial.records import BrokenOff, ExperimentRecord, NotMet
 from shoal.trial.stage.stage import Inconclusive
 
@@ -59,15 +59,26 @@ PROCEDURES: dict[Method, Callable[[Trial], Awaitable[None]]] = {
 async def carry_out(trial: Trial) -> ExperimentRecord:
     """Make a trial's experiment, and return its record. Raises ExperimentsStopped."""
     async with recording_failure(trial):
+        while not await _follow_procedure(trial):
+            trial.start_over()
+    return trial.record
+
+
+async def _follow_procedure(trial: Trial) -> bool:
+    """Make one attempt at an experiment, and return False if it must begin again."""
+    try:
         try:
             skip_if_result_is_known(trial)
+            trial.avoided = breakages_to_avoid(trial)
             await trial.begin()
             await PROCEDURES[trial.experiment.method](trial)
         except NotMade as reason:
             trial.note(NotMet(str(reason)))
             if str(reason):
                 await recover(trial)
-    return trial.record
+    except CopyReplaced:
+        return False
+    return len(breakages_to_avoid(trial)) == len(trial.avoided) or not trial.record.runs
 
 
 @asynccontextmanager
@@ -79,4 +90,5 @@ async def recording_failure(trial: Trial) -> AsyncIterator[None]:
     except Inconclusive as error:
         trial.note(BrokenOff(str(error)))
         trial.copy.condition = "spoiled"
+    trial.update_periods()
     trial.record.took_s += trial.shared.recorder.now() - began

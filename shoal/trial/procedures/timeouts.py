@@ -14,7 +14,7 @@ from shoal.node.model.call_protocols import CallProtocol
 from shoal.scenario.schema.call_fault_steps import HoldReplyStep, LoseRequestStep
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.trial.evidence.breakage import has_worked_after
-from shoal.trial.evidence.calls import ANSWERED, Call, Connection, link_of
+from shoal.trial.evidence.calls import ANSWERED, Call, Connection, Link, link_of
 from shoal.trial.evidence.retries import find_retry
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.evidence.tree import CallTree
@@ -124,7 +124,7 @@ class _Wait(ABC):
         start = await self.find_start() or self.began
         shortened_to_s = self.limit_s if self.limit_s < trial.options.outage_s else 0.0
         left_s = start + (shortened_to_s or self.limit_s + MARGIN_S) - trial.stage.now()
-        if self.end() is None and trial.known("no-timeout", caller, callee):
+        if self.end() is None and trial.is_reported("no-timeout", trial.site.link):
             trial.note(NotMet(""))
         else:
             if left_s > NOTICE_S and self.end() is None:
@@ -191,7 +191,9 @@ class _UnansweredConnection(_Wait):
         if self.attempt is None and (attempts := self._attempts()):
             self.attempt, broad = attempts[0], self.faults
             self.faults = [
-                await self.trial.inject(_drop_new_connections(self.trial, self.attempt.caller_port))
+                await self.trial.inject(
+                    drop_new_connections(self.trial, self.trial.site.link, self.attempt.caller_port)
+                )
             ]
             await self.trial.heal(*broad)
         return self.attempt.opened if self.attempt else None
@@ -249,7 +251,7 @@ async def hold_reply(trial: Trial) -> None:
     link, scope = trial.site.link, trial.scope_of(trial.site)
     step = HoldReplyStep(times=1, **scope)
     for _ in range(RUNS_MAX):
-        if trial.known("no-timeout", *link) or link in trial.shared.unmeasurable:
+        if trial.is_reported("no-timeout", link) or link in trial.shared.unmeasurable:
             raise NotMade
         await trial.begin()
         await trial.copy.wait_for_turn()
@@ -276,10 +278,10 @@ async def hold_reply(trial: Trial) -> None:
 
 async def hold_connection(trial: Trial) -> None:
     """Drop the handshake of one new connection until the caller gives up. Pooled connections are reset."""
-    if trial.known("no-timeout", *trial.site.link):
+    if trial.is_reported("no-timeout", trial.site.link):
         raise NotMade
     await trial.copy.wait_for_turn()
-    faults = [await trial.inject(_drop_new_connections(trial))]
+    faults = [await trial.inject(drop_new_connections(trial, trial.site.link))]
     wait = _UnansweredConnection(trial, faults, trial.stage.now())
     faults.append(
         await trial.inject(LoseRequestStep(**trial.scope_of(trial.site) | {"request": "*", "skip": 0}))
@@ -299,8 +301,9 @@ async def hold_connection(trial: Trial) -> None:
     await recover(trial)
 
 
-def _drop_new_connections(trial: Trial, *ports: int) -> PartitionStep:
-    caller, callee = trial.site.link
+def drop_new_connections(trial: Trial, link: Link, *ports: int) -> PartitionStep:
+    """Return the fault that leaves the new connections of a link unanswered, or only those from ``ports``."""
+    caller, callee = link
     return PartitionStep(
         containers=trial.copy.containers_of([caller]),
         to=trial.copy.containers_of([callee]),

@@ -11,17 +11,17 @@ from typing import Any, TypeVar
 
 from shoal.scenario.schema import model
 from shoal.trial.evidence.baseline import FaultFreeBaseline
-from shoal.trial.evidence.calls import Call, has_size_like, link_of
+from shoal.trial.evidence.calls import Call, Link, has_size_like, link_of
 from shoal.trial.evidence.jobs import Message, messages_of
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.findings import TryFinding
 from shoal.trial.judge.conclusions import Case
-from shoal.trial.judge.kinds import finding_id
+from shoal.trial.judge.ids import finding_id
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment, Method
-from shoal.trial.records import ExperimentRecord, Observation
+from shoal.trial.records import ExperimentRecord, Observation, Period
 from shoal.trial.result import TESTS
 from shoal.trial.stage.copies import ProjectCopy, Shared
 from shoal.trial.stage.stage import UNTIL_HEALED, Inconclusive, Stage
@@ -30,12 +30,19 @@ HANG_S = 6.0
 """A short fault ends if the tests take this much longer than they do without a fault."""
 RUNS_MAX = 3
 """How often the tests run for a fault to meet its call. Behind a balancer, one run may not use the link."""
+JOB_POLL_S = 0.02
+EARLIER_JOBS_S = 300.0
+"""A record also has the calls of this time before it, because earlier jobs can be done again."""
 UNTOUCHED = "the fault touched nothing: add a test that causes this call in each run"
 Value = TypeVar("Value")
 
 
 class NotMade(Exception):
     """An experiment has not met its target, for the given reason. Without a reason, it was needless."""
+
+
+class CopyReplaced(Inconclusive):
+    """A control has needed a fresh start in the middle of an experiment, which must begin again."""
 
 
 @contextmanager
@@ -78,6 +85,12 @@ class Trial:
     """Whether the record is still incomplete, because a held reply waits."""
     has_unexamined_harm: bool = False
     """Whether the procedure has ended at the first sign of harm, which only the first copy can confirm."""
+    avoided: Sequence[TryFinding] = ()
+    """The accepted findings that the experiment tries not to set off, so that it shows what they hide."""
+    steps: dict[str, model.AnyStep] = field(default_factory=dict)
+    """The injected faults by id."""
+    _runs_by_stage: dict[Stage, list[UserTestsResult]] = field(default_factory=dict)
+    _periods: dict[Stage, Period] = field(default_factory=dict)
     _runs_before: int = 0
     _passes_before_failure: int | None = None
 
@@ -114,17 +127,24 @@ class Trial:
     @property
     def case(self) -> Case:
         """The record so far, as the judge gets it. A procedure asks the judge which controls it needs."""
-        return Case(self.record, self.baseline, self.options, tuple(self.shared.recorder.reproductions))
+        known = {found.id: found for found in self.shared.recorder.result.findings}
+        return Case(self.record, self.baseline, self.options, known)
 
     @property
     def site(self) -> CallSite:
         """The calls that the experiment aims at."""
-        return self.case.site
+        assert self.experiment.site is not None
+        return self.experiment.site
 
     @property
     def runs_since_begin(self) -> list[UserTestsResult]:
         """The runs since the project was last known to work. Earlier runs can have another stage's times."""
         return self.record.runs[self._runs_before :]
+
+    @property
+    def current_period(self) -> Period | None:
+        """The part of the record from the containers that are running now, as of its latest update."""
+        return self._periods.get(self.stage)
 
     @property
     def has_failure_lasted(self) -> bool:
@@ -135,9 +155,39 @@ class Trial:
         """Add an observation to the record."""
         self.record.observations.append(observation)
 
-    def known(self, kind: str, service: str, callee: str = "", call: str = "") -> TryFinding | None:
+    def known(
+        self, kind: str, service: str, callee: str = "", call: str = "", place: Sequence[str] = ()
+    ) -> TryFinding | None:
         """Return the finding with this cause, if an earlier experiment has shown it."""
-        return self.shared.recorder.known(finding_id(kind, service, callee, call))
+        return self.shared.recorder.known(finding_id(kind, service, callee, call, place))
+
+    def is_reported(self, kind: str, link: Link) -> bool:
+        """Return whether a link has a finding that the user has not accepted. Only that saves work."""
+        known = self.known(kind, *link)
+        return known is not None and not known.is_accepted
+
+    def update_periods(self) -> None:
+        """Put into the record all runs and calls that have followed the experiment's runs until now."""
+        for stage, own in self._runs_by_stage.items():
+            is_current, earlier = stage is self.stage, self._periods.get(stage)
+            if earlier is not None and earlier.is_over and not is_current:
+                continue
+            runs = {run.began: run for run in (*stage.runs, *own) if run.began >= own[0].began}
+            # The log can be late, so the calls of the runs are read again.
+            runs = {began: stage.with_calls(runs[began]) for began in sorted(runs)}
+            self._periods[stage] = Period(
+                runs=list(runs.values()),
+                own_runs=[runs[run.began] for run in own],
+                calls=stage.calls.calls_between(own[0].began - EARLIER_JOBS_S),
+                until=stage.now() if is_current else max(earlier.until if earlier else 0.0, own[-1].ended),
+                is_over=not is_current or self.copy.condition == "spoiled",
+            )
+        self.record.periods = list(self._periods.values())
+
+    def start_over(self) -> None:
+        """Forget the runs of an attempt that a control has cut off."""
+        self.record.runs.clear()
+        self._runs_by_stage, self._periods, self.old_addresses = {}, {}, {}
 
     def scope_of(self, site: CallSite) -> dict[str, Any]:
         """Return the keys of a fault step that select the calls of a site."""
@@ -159,6 +209,7 @@ class Trial:
         if isinstance(step, model.LifecycleStep) and not self.old_addresses:
             self.old_addresses = await self.stage.addresses()
         fault = await self.stage.execute_step(step)
+        self.steps[fault] = step
         self.record.fault_names[fault] = str(type(step).__struct_config__.tag)
         self.healed = self.stage.now()
         self.record.own_s += self.healed - began
@@ -176,12 +227,22 @@ class Trial:
         self.record.restarts += await self.stage.restart(containers)
         self.restarted.update(map(self.copy.service_of, containers))
 
+    async def moved_services(self) -> set[str]:
+        """Return the services whose addresses have changed since the first kill or restart."""
+        addresses = await self.stage.addresses() if self.old_addresses else {}
+        return {
+            self.copy.service_of(name)
+            for name, old in self.old_addresses.items()
+            if addresses.get(name) != old
+        }
+
     async def run_tests(
         self, without: Sequence[str] = (), extra_s: float = 0.0, *, is_paused: bool = False
     ) -> UserTestsResult:
         """Run the tests once, and record the run. ``is_paused`` says that Shoal is going to pause them."""
         run = replace(await self.copy.run_tests(without, extra_s), was_paused=is_paused)
         self.record.runs.append(run)
+        self._runs_by_stage.setdefault(self.stage, []).append(run)
         if run.problem:
             self._passes_before_failure = self.copy.passes
         return run
@@ -190,21 +251,36 @@ class Trial:
         """Run the tests under a fault of the site's calls, and end the fault."""
         for _ in range(RUNS_MAX):
             await self.copy.wait_for_turn()
-            fault = await self.inject(step)
+            fault = "" if self.site.is_in_job else await self.inject(step)
             async with in_background(self.run_tests(extra_s=limit_s)) as testing:
+                fault = fault or await self._inject_after_job_is_taken(step)
                 await asyncio.wait([testing], timeout=self.baseline.took_s + limit_s)
                 await self.heal(fault)
             run = self.stage.with_calls(testing.result())
             hits = run.hits_of(fault)
-            if hits and (run.problem or self._is_at_site(hits[0])):
+            if hits and (self._is_at_site(hits[0]) or (run.problem and not self.site.is_in_job)):
                 self.faulted = FaultedRun(run, fault, hits[0])
                 return self.faulted
             if run.problem:
                 break
         raise self.missed_call()
 
+    async def _inject_after_job_is_taken(self, step: model.AnyStep) -> str:
+        """Begin a fault late, because it would otherwise keep the worker from finding its job."""
+        worker, began = self.site.link.caller, self.stage.now()
+
+        def has_job() -> bool:
+            return any(
+                message.mark in self.baseline.marks[worker] for message in self.messages_of(worker, began)
+            )
+
+        await self.stage.wait_until(has_job, self.baseline.took_s + HANG_S, JOB_POLL_S)
+        return await self.inject(step)
+
     def _is_at_site(self, hit: Call) -> bool:
-        """Return False if a heartbeat or a login has shifted the count of calls that cannot be read."""
+        """Return False if the fault has hit a poll, or a heartbeat has shifted the count of unread calls."""
+        if self.site.is_in_job:
+            return not self.baseline.is_routine(hit)
         is_cut_short = self.experiment.method is Method.LOSE_ONCE
         return bool(self.site.kind) or is_cut_short or has_size_like(hit, [self.site.size])
 

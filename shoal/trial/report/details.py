@@ -7,12 +7,12 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from shoal.judge.verdict import Line
 from shoal.scenario.results.failed_tests import failed_tests
-from shoal.trial.findings import TryFinding
+from shoal.trial.findings import TryFinding, Unexplained
 from shoal.trial.labels import for_display
 from shoal.trial.result import ExperimentResultRow
 
 
-def accept_option(finding: TryFinding) -> str:
+def accept_option(finding: TryFinding | Unexplained) -> str:
     """Return the option that accepts a finding, quoted for a shell."""
     return f"--accept {shlex.quote(finding.id)}"
 
@@ -42,6 +42,14 @@ def finding_detail_lines(
         yield f"To accept it: {accept or accept_option(finding)}"
 
 
+def unexplained_detail_lines(seen: Unexplained, count: int) -> Iterator[str]:
+    """Yield what is known about harm without a cause, with up to ``count`` lines of test output."""
+    yield for_display(f"Experiment {seen.experiment}")
+    yield from seen.evidence
+    yield from _printed_lines(seen.output, count, ())
+    yield f"If that is intended: {accept_option(seen)}"
+
+
 def experiment_detail_lines(row: ExperimentResultRow, output_lines: int) -> Iterator[str]:
     """Yield lines that explain what happened when `shoal try` tested one fault.
 
@@ -55,6 +63,8 @@ def experiment_detail_lines(row: ExperimentResultRow, output_lines: int) -> Iter
     if row.failed_tests:
         yield f"Failed: {', '.join(row.failed_tests)}"
     yield from _printed_lines(row.output, output_lines, row.new_lines)
+    for name in row.unexplained:
+        yield f"If that is intended: --accept {shlex.quote(name)}"
     if row.again:
         yield f"Play it again: {row.again}"
 

@@ -15,6 +15,7 @@ from shoal.trial.report.details import (
     finding_detail_lines,
     indent_lines,
     row_of,
+    unexplained_detail_lines,
 )
 from shoal.trial.report.groups import worst_first
 from shoal.trial.report.summary import finding_headline
@@ -40,6 +41,12 @@ def as_junit(result: TryCommandResult) -> str:
         for row in result.rows
     ]
     cases += [_test_case(found.id, [found], None) for found, row in findings if row is None]
+    shown = {name for row in result.rows for name in row.unexplained}
+    cases += [
+        JUnitCase(seen.id, 0.0, "error", [seen.summary, *unexplained_detail_lines(seen, len(seen.output))])
+        for seen in result.unexplained
+        if not (seen.is_accepted or seen.id in shown)
+    ]
     cases += [JUnitCase(name, 0.0, "skipped", [result.stopped]) for name in result.left_out]
     if result.stopped:
         cases.append(JUnitCase(UNDECIDED, 0.0, "error", [result.stopped, result.output, result.logs]))

@@ -1,4 +1,4 @@
-"""Sorts findings, and joins the warnings that the same default causes in several places."""
+"""Sorts findings, and joins those that the same default causes in several places."""
 
 from __future__ import annotations
 
@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from shoal.trial.findings import TryFinding
+from shoal.trial.judge.ids import KINDS_OF_ONE_CALL, broad_id
+from shoal.trial.labels import for_display
 from shoal.trial.report.details import accept_option
 
 OF_SERVICES = {
@@ -45,10 +47,15 @@ class FindingGroup:
         first = self.findings[0]
         if len(self.findings) == 1:
             return first
-        *places, last = (
+        if first.kind not in OF_LINKS | OF_SERVICES:
+            others = "; ".join(for_display(found.experiment) for found in self.findings[1:])
+            return replace(first, evidence=(*first.evidence, f"The same happens at other places: {others}."))
+        *places, last = dict.fromkeys(
             f"{found.service} -> {found.callee}" if first.kind in OF_LINKS else found.service
             for found in self.findings
         )
+        if not places:
+            return first
         summary = (OF_LINKS | OF_SERVICES)[first.kind].format(f"{', '.join(places)} and {last}")
         evidence = (f"For example, {first.summary}", *first.evidence) if first.evidence else ()
         return replace(first, summary=summary, evidence=evidence)
@@ -65,7 +72,8 @@ def shared_cause(finding: TryFinding) -> object:
     """Return a value that is equal for the findings of one entry."""
     if finding.kind in OF_LINKS | OF_SERVICES:
         return finding.kind, finding.remedy, finding.is_accepted
-    return finding.id
+    is_of_call = finding.kind in KINDS_OF_ONE_CALL
+    return broad_id(finding.id) if is_of_call else finding.id, finding.remedy, finding.is_accepted
 
 
 def group_findings(findings: Iterable[TryFinding]) -> list[FindingGroup]:

@@ -8,7 +8,7 @@ from msgspec.structs import asdict, replace
 from shoal.masking.known import known_secrets
 from shoal.trial.labels import for_display
 from shoal.trial.report.calls import describe_measurements
-from shoal.trial.report.details import row_of
+from shoal.trial.report.details import accept_option, row_of
 from shoal.trial.report.groups import group_findings, worst_first
 from shoal.trial.report.summary import verdict_line
 from shoal.trial.result import TryCommandResult
@@ -34,6 +34,10 @@ def try_report_html(result: TryCommandResult, again: str) -> str:
         "command": known_secrets.shell_command(result.command),
         "headline": verdict_line(result),
         "findings": found,
+        "unexplained": [
+            {**asdict(seen), "experiment": for_display(seen.experiment), "accept": accept_option(seen)}
+            for seen in result.unexplained
+        ],
         "marks": worst_first(
             replace(finding, calls=(), control_calls=(), log_lines=()) for finding in result.findings
         ),

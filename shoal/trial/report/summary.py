@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from msgspec.structs import replace
 
 from shoal.judge.values import counted
-from shoal.trial.findings import TryFinding
+from shoal.trial.findings import TryFinding, Unexplained
 from shoal.trial.labels import for_display
 from shoal.trial.report.calls import call_lines
 from shoal.trial.report.details import (
@@ -17,6 +17,7 @@ from shoal.trial.report.details import (
     indent_lines,
     output_excerpt,
     row_of,
+    unexplained_detail_lines,
 )
 from shoal.trial.report.groups import FindingGroup, group_findings
 from shoal.trial.result import ExperimentResultRow, TryCommandResult
@@ -33,7 +34,8 @@ def try_report_lines(result: TryCommandResult) -> Iterator[str]:
     blocks += [
         [line for group in groups if not group.fails_run for line in _brief_lines(group)],
         *_failed_row_blocks(result),
-        _doubtful_row_lines(result.rows),
+        *(_unexplained_lines(seen) for seen in result.unexplained),
+        _doubtful_row_lines(result),
         _section("Calls:", call_lines(result.calls)),
         _gap_lines(result),
         _section("The last output:", output_excerpt(result.output, OUTPUT_LINES)),
@@ -54,6 +56,7 @@ def finding_headline(finding: TryFinding) -> str:
 def verdict_line(result: TryCommandResult) -> str:
     """Format the verdict, such as "FAILED: 1 error, 2 warnings in 9 experiments, in 40 s"."""
     verdict, labels = result.verdict, Counter(map(_label, result.findings))
+    labels["accepted"] += sum(seen.is_accepted for seen in result.unexplained)
     if result.stopped and not verdict.findings:
         return f"UNDECIDED: {result.stopped}"
     counts = [counted(labels[label], label) for label in ("error", "warning") if labels[label]]
@@ -62,7 +65,8 @@ def verdict_line(result: TryCommandResult) -> str:
     others = {
         "accepted": labels["accepted"],
         "failed": len(_failed_rows(result)),
-        "undecided": sum(row.effect == "undecided" for row in result.rows),
+        "unexplained": sum(not seen.is_accepted for seen in result.unexplained),
+        "undecided": len(result.undecided_rows),
     }
     counts += [f"{count} {label}" for label, count in others.items() if count]
     word = "FAILED" if verdict.findings else "UNDECIDED" if verdict.undecided else "PASSED"
@@ -112,13 +116,18 @@ def _failed_row_blocks(result: TryCommandResult) -> Iterator[list[str]]:
         shown.add(row.failed_tests)
 
 
-def _doubtful_row_lines(rows: Sequence[ExperimentResultRow]) -> Iterator[str]:
-    for row in rows:
-        if row.effect == "undecided":
-            yield from (f"{for_display(row.name)}: undecided", *indent_lines(row.reasons))
+def _unexplained_lines(seen: Unexplained) -> list[str]:
+    if seen.is_accepted:
+        return [f"accepted {seen.summary}"]
+    return _section(f"UNEXPLAINED {seen.summary}", unexplained_detail_lines(seen, EVIDENCE_LINES))
+
+
+def _doubtful_row_lines(result: TryCommandResult) -> Iterator[str]:
+    for row in result.undecided_rows:
+        yield from (f"{for_display(row.name)}: undecided", *indent_lines(row.reasons))
     silences = (
         (f"{caller} has not called {row.service} again", row.name)
-        for row in rows
+        for row in result.rows
         for caller in row.silent_callers
         if not row.is_bad
     )

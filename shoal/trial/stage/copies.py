@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Collection, Iterable
@@ -20,6 +21,7 @@ from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment
 from shoal.trial.plan.schedule import Schedule
 from shoal.trial.records import ExperimentRecord
+from shoal.trial.result import TESTS
 from shoal.trial.stage.fault_free import pause_after, wait_until_tests_pass
 from shoal.trial.stage.repeats import Repeats
 from shoal.trial.stage.stage import POLL_S, ExperimentsStopped, Stage
@@ -29,6 +31,8 @@ StartProject = Callable[[], AbstractAsyncContextManager[Stage]]
 """Returns a context manager that starts a fresh copy of the project. It can raise ExperimentsStopped."""
 SLOWDOWN, GRACE_S = 3, 40.0
 """The tests are stopped after SLOWDOWN times their normal duration, plus GRACE_S."""
+PUBLISH_S = 0.5
+"""The name and the published ports of a container work at most this long after its start."""
 HISTORY_MAX = 12
 """How many earlier experiments a saved scenario repeats: a pool may leak one connection in each."""
 
@@ -65,6 +69,8 @@ class Shared:
     say: Callable[[str], None]
     late_jobs: set[str] = field(default_factory=set)
     """The containers that still ran in the baseline, but have turned out to finish by themselves."""
+    daemons: set[str] = field(default_factory=set)
+    """The containers that have ended with exit code 0 in an experiment, but keep running without a fault."""
     reuses_connection: dict[Link, bool] = field(default_factory=dict)
     """Whether a caller has kept its connection after a timeout."""
     reports_errors: set[CallSite] = field(default_factory=set)
@@ -159,7 +165,10 @@ class ProjectCopy:
     async def run_tests(self, without: Collection[str] = (), extra_s: float = 0.0) -> UserTestsResult:
         """Run the tests once. A run in which tests have skipped themselves has not passed."""
         run = await self._run_and_check_tests(without, extra_s)
+        if run.problem:
+            run = replace(run, was_turned_away=await self._was_turned_away(run, without))
         self.passes += not run.problem
+        self.stage.runs.append(run)
         is_local = any(step.local for step in self.shared.baseline.tests.values())
         if run.problem and is_local and not self.stage.has_view:
             began = time.time() - (self.stage.now() - run.began)
@@ -191,6 +200,23 @@ class ProjectCopy:
             if usual.has_given_up_early(run):
                 return replace(run, problem="they ended without their usual requests, as skipped tests do")
         return run
+
+    async def _was_turned_away(self, run: UserTestsResult, away: Collection[str]) -> bool:
+        """Return whether a service that the tests call was down, or has not accepted their connection."""
+        testers, stage = (TESTS, self.shared.options.tester), self.stage
+        attempts = (flow for flow in stage.calls.connections() if flow.opened >= run.began)
+        if any(flow.caller in testers and not (flow.is_accepted or flow.used) for flow in attempts):
+            return True
+        fronts = self.containers_of(
+            link.callee for link in self.shared.baseline.links if link.caller in testers
+        )
+        printed = await stage.run.testbed.read_container_output(with_lines=False)
+        starts = {
+            program.container: program.running_since
+            for program in printed.programs
+            if program.running_since is not None
+        }
+        return any(name in away or starts.get(name, math.inf) > run.began - PUBLISH_S for name in fronts)
 
     async def wait_until_listening(self, services: Collection[str], limit_s: float = 0.0) -> bool:
         """Wait until services accept connections on their usual ports; False if they do not in time."""

@@ -126,6 +126,7 @@ async def measure_baseline(
         unhealthy={name for name, state in health.items() if state and state["Status"] != "healthy"},
         marks={service: job_marks(busy[service], idle[service]) for service in busy},
         idle=idle,
+        calls=stage.calls.calls_between(runs[0].began),
         workers=tuple(
             service
             for service in busy

@@ -46,7 +46,7 @@ async def _check(stage: Stage, recorder: ResultRecorder, repeat: Repeat | None) 
     for outcome in (await stage.run.check_and_build_result()).checks:
         if outcome.check == ASSERTIONS_HOLD and outcome.state == "violated":
             service = stage.run.docker.containers[outcome.subject].service
-            finding = new_finding("crash", service, outcome.detail)
+            finding = new_finding("crash", service, outcome.detail, place=["assertion"])
             if repeat is None or not stage.has_view:
                 recorder.add_finding(finding, stage.experiments)
             elif not recorder.known(finding.id):

@@ -41,6 +41,7 @@ LOG_DELAY_S = 0.08
 """The time that a call takes to appear in the log."""
 POLL_S = 0.25
 PASSES_MAX = 1000
+RUNS_MAX = 200
 _fault_numbers = itertools.count()
 """Counts for all stages, because one record can span several."""
 LOG_IS_CUT = "there were too many calls to log them all: use fewer tests"
@@ -85,6 +86,8 @@ class Stage:
         """How often the tests have passed."""
         self.passed_at: deque[float] = deque(maxlen=PASSES_MAX)
         """When the latest of those runs began."""
+        self.runs: deque[UserTestsResult] = deque(maxlen=RUNS_MAX)
+        """The latest runs of the tests since the baseline."""
         self.experiments: list[str] = []
         """The names of the experiments that have got their result here."""
         self.is_doubted = False

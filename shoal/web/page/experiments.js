@@ -62,6 +62,15 @@ function findingOf(page, finding) {
     ${finding.is_accepted ? nothing : html`<p>To accept it: ${command(page, finding.accept)}</p>`}</details>`;
 }
 
+function unexplainedOf(page, seen) {
+  const look = seen.is_accepted ? "soft" : "warning", lanes = [...new Set(seen.calls.flatMap((call) => [call.caller, call.callee]))];
+  return html`<details class="evidence" ?open=${!seen.is_accepted}><summary><b class=${look}>${SIGNS[look]} ${seen.is_accepted ? "accepted" : "unexplained"}</b> ${prose(seen.summary)}</summary>
+    ${seen.evidence.map((sentence) => html`<p>${prose(sentence)}</p>`)}
+    <div class="compared">${sequenceOf(`Experiment ${seen.experiment}`, seen.calls, lanes)}</div>
+    ${printedOf([], seen.output)}
+    ${seen.is_accepted ? nothing : html`<p>If that is intended: ${command(page, seen.accept)}</p>`}</details>`;
+}
+
 function printedOf(logged, output) {
   return html`${logged.length ? html`<p>New in the logs, with the time since the fault began:</p><pre tabindex="0">${logged.map(logLine).join("\n")}</pre>` : nothing}
     ${output ? folded("The end of the tests' output", () => html`<pre tabindex="0">${output}</pre>`) : nothing}`;
@@ -126,6 +135,7 @@ export function showExperiments(tried, notice = "") {
       ${tried.output ? html`<pre class="box" tabindex="0">${tried.output}</pre>` : nothing}
       ${tried.logs ? html`<pre class="box" tabindex="0">${tried.logs}</pre>` : nothing}
       ${tried.findings.length ? html`<section class="box" aria-label="Findings"><h2>Findings</h2>${tried.findings.map((finding) => findingOf(page, finding))}</section>` : nothing}
+      ${tried.unexplained.length ? html`<section class="box" aria-label="Unexplained"><h2>Seen, but not explained</h2>${tried.unexplained.map((seen) => unexplainedOf(page, seen))}</section>` : nothing}
       ${callsOf(tried.calls)}
       ${tried.not_tested.length ? html`<section class="box" aria-label="Not tested"><h2>Not tested</h2>${tried.not_tested.map((gap) => html`<p>${gap.what}, because ${prose(gap.because)}</p>`)}</section>` : nothing}
       ${graphOf(tried)} ${rows.length ? tableOf(rows) : nothing}

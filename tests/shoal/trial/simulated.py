@@ -32,6 +32,7 @@ from shoal.simulator.testbed import open_simulation
 from shoal.simulator.world import Timing, WorldListener
 from shoal.trial import runner
 from shoal.trial.evidence.call_log import CallLog
+from shoal.trial.judge.ids import broad_id
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.choice import plan_experiments
 from shoal.trial.plan.layout import scenario_for_compose_project, services_by_container
@@ -261,9 +262,20 @@ class SimulatedProject:
 
 
 def ids_of(result):
-    """Return the ids of the findings of a run, which must have been complete and decided."""
-    assert (result.verdict.undecided, result.left_out) == ((), ())
+    """Return the broad ids of the findings of a run, which must have been complete and decided."""
+    return [*map(broad_id, exact_ids_of(result))]
+
+
+def exact_ids_of(result):
+    open_ends = (*result.verdict.undecided, *result.left_out)
+    assert not open_ends, open_ends
     return [finding.id for finding in result.findings]
+
+
+def unexplained_of(result):
+    """Return the ids of the harm that has made a run undecided, which must have no finding."""
+    assert (result.verdict.word, result.findings) == ("undecided", ()), result.findings
+    return [seen.id for seen in result.unexplained]
 
 
 def gaps_of(result):

@@ -152,7 +152,7 @@ def test_a_worker_retries_its_write(write, found):
     project = jobs(worker(write, attempts=2))
     project.tests = sleep_and_count
     result = project.tried(f"worker -> db: lose * {write}")
-    assert (ids_of(result), "whether worker finishes a job" in gaps_of(result)) == (found, True)
+    assert ids_of(result) == found
 
 
 def test_a_workers_lock_without_an_expiry_is_lasting_damage():

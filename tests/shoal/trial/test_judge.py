@@ -1,6 +1,7 @@
 """What the judge makes of records whose control, second try or machine does not support a finding."""
 
 from dataclasses import replace
+from unittest import mock
 
 import pytest
 
@@ -45,7 +46,8 @@ def judged(observation, site=SITE, runs=(), **options):
     judgement = judge_experiment(Case(record, BASELINE, TryCommandOptions(**options)))
     assert (judgement.row.effect == "undecided") == bool(judgement.undecided)
     kinds = " ".join(confirmed.finding.kind for confirmed in judgement.confirmed)
-    return kinds or ("undecided" if judgement.undecided else "gap" if judgement.gaps else "nothing")
+    is_undecided = judgement.undecided or judgement.questions
+    return kinds or ("undecided" if is_undecided else "gap" if judgement.gaps else "nothing")
 
 
 def faulted(run):
@@ -137,7 +139,7 @@ def exited(at=20.5, since=10.0, doubt="", **fields):
         (records.Waited(run=FAILED, shown=(), end=WaitEnd(9, True), has_retried_unseen=True), "gap"),
         (breakage((FAILED, PASSED), (FAILED, PASSED)), "lasting-damage"),
         (breakage((FAILED, PASSED), (FAILED, REFUSED)), "undecided"),
-        (breakage((FAILED, PASSED), (FAILED, FAILED)), "gap"),
+        (breakage((FAILED, PASSED), (FAILED, FAILED)), "undecided"),
         (breakage((PASSED, PASSED)), "undecided"),
         (breakage(), "undecided"),
         (breakage(may_be_leftovers=False), "lasting-damage"),
@@ -163,7 +165,7 @@ def test_what_an_option_asks_for_must_have_been_seen():
 
 def test_an_unknown_call_for_a_read_may_be_a_query():
     site = replace(SITE, is_effect_unknown=True, serves_write=False)
-    assert judged(failed_write(PASSED, FAILED, site), site) == "gap"
+    assert "false-success" not in judged(failed_write(PASSED, FAILED, site), site)
 
 
 def test_a_stale_connection_is_blamed_on_the_inner_service_that_has_failed_first():
@@ -180,10 +182,12 @@ def test_a_stale_connection_is_blamed_on_the_inner_service_that_has_failed_first
 
 def test_a_busy_machine_casts_no_doubt_on_what_another_experiment_has_shown():
     record = records.ExperimentRecord(Experiment(Method.KILL, ("db",)), [exited(doubt="busy")])
-    row = judge_experiment(Case(record, BASELINE, TryCommandOptions(), known=["hidden-exit:web"])).row
+    row = judge_experiment(
+        Case(record, BASELINE, TryCommandOptions(), known={"hidden-exit:web@exit-1:db": mock.Mock()})
+    ).row
     assert (row.effect, row.findings, row.exits) == (
         "unaffected",
-        ("hidden-exit:web",),
+        ("hidden-exit:web@exit-1:db",),
         {"web": "exit code 1"},
     )
 
@@ -195,8 +199,8 @@ def test_a_busy_machine_casts_no_doubt_on_what_another_experiment_has_shown():
         (Method.NEW_ADDRESS, {"reconnected": {Link("web", "db")}}, "stays-broken:web:db"),
         (Method.KILL, {"moved": {"db"}}, "stale-address:web:db"),
         (Method.KILL, {}, "stays-broken:web:db"),
-        (Method.KILL, {"culprit": ""}, "lasting-damage:db"),
-        (Method.LOSE_REPLY, {"culprit": "", "ailing_services": ["web", "db"]}, "lasting-damage:db"),
+        (Method.KILL, {"culprit": ""}, "lasting-damage:db@background"),
+        (Method.LOSE_REPLY, {"culprit": "", "ailing_services": ["web", "db"]}, "lasting-damage:db@start"),
     ],
 )
 def test_the_kind_of_a_breakage_follows_from_the_connections(method, fields, found):
@@ -211,7 +215,7 @@ def test_a_finding_shows_the_calls_around_its_fault_and_the_output_of_the_failed
     failed = run_of(REQUEST, *reads, HIT, problem="failed", output="two notes")
     experiment = Experiment(Method.LOSE_REPLY, ("db",), "web", SITE)
     record = records.ExperimentRecord(
-        experiment, [repetition(failed, PASSED, failed)], [REFUSED], [], {"f": "lose-reply"}
+        experiment, [repetition(failed, PASSED, failed)], [REFUSED], fault_names={"f": "lose-reply"}
     )
     judgement = judge_experiment(Case(record, BASELINE, TryCommandOptions()))
     finding = judgement.confirmed[0].finding

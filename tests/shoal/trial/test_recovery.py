@@ -6,6 +6,7 @@ from contextlib import suppress
 
 import pytest
 
+from shoal.trial.judge.ids import broad_id
 from tests.shoal.trial.applications import (
     Client,
     Idempotent,
@@ -95,7 +96,7 @@ def exiting(code, restart):
 def test_a_fault_shows_exactly_the_bug_that_the_application_has(project, experiment, found):
     result = project.tried(experiment)
     assert ids_of(result) == found
-    assert [row.findings for row in result.rows] == [tuple(found[-1:])]
+    assert [[*map(broad_id, row.findings)] for row in result.rows] == [found[-1:]]
 
 
 def test_dead_workers_fail_the_run_although_the_tests_pass_and_the_exit_code_is_0():

@@ -12,7 +12,7 @@ from tests.shoal.trial.applications import (
     notes,
     request,
 )
-from tests.shoal.trial.simulated import gaps_of, ids_of, now
+from tests.shoal.trial.simulated import gaps_of, ids_of, now, unexplained_of
 
 
 class ByModule(Web):
@@ -121,11 +121,11 @@ def test_tests_with_a_fixed_name_show_a_duplicate_that_they_read():
     assert ids_of(result) == ["unsafe-retry:web:db:RPUSH"]
 
 
-def test_tests_with_a_fixed_name_show_nothing_by_a_refusal():
+def test_tests_with_a_fixed_name_cannot_explain_a_refusal():
     class Unique(Web):
         async def post(self, name):
             if not await self.db("SADD", name, 1):
                 raise FileExistsError
 
     result = notes(Unique.service(attempts=2), with_alice).tried("*lose reply to SADD")
-    assert (ids_of(result), "give them new names" in gaps_of(result)) == ([], True)
+    assert "unexplained:tests@leftovers" in unexplained_of(result)

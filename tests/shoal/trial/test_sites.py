@@ -132,6 +132,7 @@ def test_each_protocol_gets_the_faults_that_it_allows():
     assert faults(CallProtocol.POSTGRESQL, "SELECT a", "SELECT b", "DELETE a") == {
         "hold reply to SELECT a",
         "lose each SELECT a",
+        "lose each SELECT b",
         "reply after the timeout",
         "lose reply to DELETE a",
         "hold reply to DELETE a",

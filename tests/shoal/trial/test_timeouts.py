@@ -14,7 +14,7 @@ from tests.shoal.trial.applications import (
     notes,
     worker,
 )
-from tests.shoal.trial.simulated import gaps_of, ids_of, now
+from tests.shoal.trial.simulated import ids_of, now, unexplained_of
 
 
 @pytest.mark.parametrize("test_timeout_s", [5, None])
@@ -80,7 +80,7 @@ def test_tests_that_fail_after_any_quiet_period_accuse_no_pool():
             await super().post(name)
 
     result = notes(Dozing.service(keeps_connection=True)).tried("*drop idle*")
-    assert (ids_of(result), "after a quiet period even without a fault" in gaps_of(result)) == ([], True)
+    assert unexplained_of(result) == ["unexplained:web@POST-notes-_:after-idle"]
 
 
 def test_a_caller_that_keeps_its_connection_after_a_timeout_gets_the_late_reply_and_no_other_does():

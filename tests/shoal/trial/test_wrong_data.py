@@ -15,7 +15,7 @@ from tests.shoal.trial.applications import (
     request,
     store,
 )
-from tests.shoal.trial.simulated import Service, gaps_of, ids_of, now
+from tests.shoal.trial.simulated import Service, gaps_of, ids_of, now, unexplained_of
 
 
 class Swallowing(Web):
@@ -83,7 +83,7 @@ def test_a_status_503_that_is_ignored():
     assert ids_of(result) == ["false-success:web:api:POST-notes-_"]
 
 
-def test_an_error_in_the_body_of_a_status_200_is_a_gap():
+def test_an_error_in_the_body_of_a_status_200_is_unexplained():
     class Polite(Web):
         async def post(self, name):
             with suppress(OSError):
@@ -95,7 +95,8 @@ def test_an_error_in_the_body_of_a_status_200_is_a_gap():
         assert await request(connect, "POST", new_name()) == 0
 
     result = notes(Polite.service(), read_the_body).tried("*lose each RPUSH")
-    assert (ids_of(result), "may have held an error" in gaps_of(result)) == ([], True)
+    assert unexplained_of(result) == ["unexplained:web:db:RPUSH@POST-notes-_:wrong-result"]
+    assert "may have held an error" in result.verdict.undecided[0]
 
 
 class TwoWrites(Web):
@@ -239,7 +240,7 @@ def test_a_lock_without_an_expiry_is_lasting_damage_and_is_examined_once(db):
     project = notes(Locking.service(), others={"db": Service(db)})
     result = project.tried("*lose reply to SET", "*hold reply to SET")
     assert ids_of(result) == ["lasting-damage:web"]
-    assert "it has set off lasting-damage:web again" in result.rows[1].reasons
+    assert "it has set off lasting-damage:web@POST-notes-_:SET again" in result.rows[1].reasons
 
 
 def test_a_lock_that_expires_later_than_settle_is_waited_for():
@@ -247,9 +248,12 @@ def test_a_lock_that_expires_later_than_settle_is_waited_for():
     assert (ids_of(result), result.rows[0].recovered_s > 18) == ([], True)
 
 
-def test_a_lock_that_outlasts_any_wait_is_named_with_its_lifetime():
+def test_a_lock_that_outlasts_any_wait_is_an_error_that_names_its_lifetime():
     result = notes(type("Slow", (Locking,), {"options": ("EX", 300)}).service()).tried("*lose reply to SET")
-    assert (ids_of(result), "expires only after 300 s" in gaps_of(result)) == ([], True)
+    assert (ids_of(result), "expires only after 300 s" in result.findings[0].summary) == (
+        ["lasting-damage:web"],
+        True,
+    )
 
 
 def test_a_retry_that_meets_its_own_expiring_lock_leaves_no_wrong_data():
@@ -271,7 +275,8 @@ def test_the_leftovers_of_tests_with_a_fixed_name_are_no_damage(clean_up):
         await request(connect, clean_up, "alice")
 
     result = notes(Unique.service(), with_alice).tried("*lose reply to SADD")
-    assert (ids_of(result), "give them new names" in gaps_of(result)) == ([], True)
+    assert unexplained_of(result) == ["unexplained:tests@leftovers"]
+    assert "Give them new names" in result.verdict.undecided[0]
 
 
 @pytest.mark.parametrize(("keeps_after", "found"), [((TimeoutError,), ["wrong-reply:web:db"]), ((), [])])
@@ -302,7 +307,11 @@ def test_a_link_without_replies_loses_none():
 
 @pytest.mark.parametrize(
     ("habit", "found"),
-    [("trusts", ["false-success:web:origin:GET-song"]), ("checks", []), ("does without", [])],
+    [
+        ("trusts", ["false-success:web:origin:GET-song"]),
+        ("checks", []),
+        ("does without", ["false-success:web:origin:GET-song"]),
+    ],
 )
 def test_a_download_that_is_cut_short(habit, found):
     class Fetching(Web):

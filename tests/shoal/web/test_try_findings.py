@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 from playwright.sync_api import expect
 
-from shoal.trial.findings import CallProfile, NotTested, ShownCall
+from shoal.trial.findings import CallProfile, NotTested, ShownCall, Unexplained
 from shoal.trial.report.page import try_report_html
 from tests.shoal.trial.test_summary import ERROR, FOUND, WARNINGS
 from tests.shoal.web.browser import EVIL, assert_accessible, opened
@@ -18,6 +18,7 @@ DRAWN = replace(
     findings=(*WARNINGS, replace(ERROR, calls=(ORDER, LOST, CHARGE), control_calls=(UNSENT, CHARGE))),
     calls=(CallProfile(caller="web", callee="pay", protocol="http", kind="POST /charge", retries=1),),
     not_tested=(NotTested("the calls to mail", "they use TLS"),),
+    unexplained=(Unexplained(id="unexplained:web@exit-0", summary="web has ended.", experiment="db: kill"),),
 )
 
 
@@ -26,7 +27,9 @@ DRAWN = replace(
 def test_a_finding_shows_its_calls_beside_those_of_its_control(tmp_path):
     (file := tmp_path / "page.html").write_text(try_report_html(DRAWN, "shoal try"), "utf-8")
     with opened(file.as_uri()) as page:
-        expect(page.get_by_role("status").first).to_contain_text("1 error, 2 warnings in 1 experiment")
+        expect(page.get_by_role("status").first).to_contain_text(
+            "1 error, 2 warnings, 1 unexplained in 1 experiment"
+        )
         experiment, control = page.get_by_role("region").first.get_by_role("figure").all()
         assert [arrow.get_attribute("aria-label") for arrow in experiment.get_by_role("listitem").all()] == [
             f"(tests) to web: 1. {EVIL}",
@@ -37,6 +40,12 @@ def test_a_finding_shows_its_calls_beside_those_of_its_control(tmp_path):
             "web to (tests): 1. ok 200",
         ]
         expect(control.get_by_role("listitem").last).to_contain_text("still waiting")
-        for text in (EVIL, "--accept 'unsafe-retry", "1 retry", "because they use TLS"):
+        for text in (
+            EVIL,
+            "--accept 'unsafe-retry",
+            "1 retry",
+            "because they use TLS",
+            "--accept unexplained:web@exit-0",
+        ):
             expect(page.get_by_text(text)).to_be_visible()
         assert_accessible(page)

@@ -1,0 +1,130 @@
+"""Enforces the last rule of an experiment: harm that was seen needs a finding that explains it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+
+from shoal.scenario.schema.saved_finding import ERROR_KINDS
+from shoal.trial.evidence.runs import describe_failure
+from shoal.trial.findings import TryFinding, Unexplained
+from shoal.trial.judge.breakage import describe_breakage, is_leftover, symptom_of
+from shoal.trial.judge.conclusions import Case, OpenQuestion
+from shoal.trial.judge.harm import Harm
+from shoal.trial.judge.ids import BACKGROUND, UNEXPLAINED, broad_id, finding_id, place_of
+from shoal.trial.judge.kinds import BROKEN_KINDS
+from shoal.trial.records import Breakage, FailedWithoutFault, Leftovers, UnclearExit
+from shoal.trial.result import TESTS
+
+LEFTOVERS = "The tests fail on what an interrupted run leaves behind. Give them new names in each run."
+_LOSSES = ("false-success", "lost-job", "wrong-reply", "dropped-at-shutdown")
+_REPETITIONS = ("unsafe-retry", "repeated-job", "wrong-reply")
+_OUTAGES = (*BROKEN_KINDS, "lasting-damage", "crash")
+_CAUSES = {
+    "missing-write": _LOSSES,
+    "repeated-write": _REPETITIONS,
+    "wrong-result": (*_LOSSES, *_REPETITIONS),
+    "no-recovery": ERROR_KINDS,
+}
+"""The kinds of finding that can explain each effect."""
+
+
+def is_explained(harm: Harm, own: Sequence[TryFinding], case: Case) -> bool:
+    """Return whether a harm is explained by a finding of its ``own`` experiment, or by a known finding."""
+    kinds = _CAUSES[harm.effect]
+    # A service that stays broken explains missing jobs, but not what a request has made of a failed call.
+    is_of_request = any(call.fault for call in harm.run.calls) and any(site.parent for site in harm.sites)
+    if not is_of_request:
+        kinds = (*kinds, *_OUTAGES)
+    if any(found.kind in kinds for found in own):
+        return True
+    return any(_names_place(harm, case, found) for found in case.known.values())
+
+
+def open_questions(harms: Sequence[Harm], remarks: Sequence[str], case: Case) -> Iterator[OpenQuestion]:
+    """Describe the harm that its experiment has not explained. ``remarks`` say why no cause was found."""
+    for harm in harms:
+        name, summary = (_lasting_failure if harm.effect == "no-recovery" else _wrong_data)(harm, case)
+        seen = Unexplained(
+            id=name,
+            summary=summary.replace(TESTS, "the test command"),
+            evidence=tuple(remarks),
+            calls=case.shown_calls(harm.run),
+            output=harm.run.output,
+        )
+        yield OpenQuestion(seen, partial(_names_place, harm, case), harm.run.doubt)
+    for end in case.record.all_of(UnclearExit):
+        seen = Unexplained(
+            id=finding_id(UNEXPLAINED, end.service, place=["exit-0"]),
+            summary=f"{end.service} exits with code 0 after {case.describe_event()}, and stays down.",
+            evidence=(
+                f"It may be a job. Without a fault, it was still running after {end.watched_s:.0f} s, "
+                "which is too soon to tell. Raise --outage or --budget.",
+            ),
+        )
+        yield OpenQuestion(seen, _is_crash_of(end.service))
+
+
+def _is_crash_of(service: str) -> Callable[[TryFinding], bool]:
+    return lambda found: broad_id(found.id) == finding_id("crash", service)
+
+
+def _names_place(harm: Harm, case: Case, found: TryFinding) -> bool:
+    """Return whether a finding of any experiment names the place of a harm, and can have its effect."""
+    if found.kind not in _CAUSES[harm.effect]:
+        return False
+    if not harm.is_aimed:  # a fault of a whole service fails every call, so any call of a request may be it
+        requests = [site.parent or BACKGROUND for site in harm.sites if site.link.caller == found.service]
+        requests += [write.trigger.kind for write in harm.missing]
+        if found.kind == "lost-job":
+            return BACKGROUND in requests
+        prefixes = [
+            finding_id(found.kind, found.service, found.callee, found.call, [one]) for one in requests
+        ]
+        return any(f"{found.id}:".startswith(f"{prefix}:") for prefix in prefixes)
+    sites = list(harm.sites)
+    if harm.repeated and (repeated := case.usual.site_at(harm.repeated.first, harm.run.tree)):
+        sites.append(repeated)
+    for site in sites:
+        place = place_of(site, is_one_write=found.kind in _REPETITIONS)
+        if found.kind == "lost-job":
+            place = (site.kind or "call", *place[1:])
+        if found.id == finding_id(found.kind, *site.link, site.kind, place):
+            return True
+    return False
+
+
+def _wrong_data(harm: Harm, case: Case) -> tuple[str, str]:
+    """Return the id and the summary of a failed run whose answers have shown no error."""
+    summary = f"After {case.describe_event()}, no request got an error, but {describe_failure(harm.run)}."
+    if harm.missing:
+        site = harm.missing[0].site
+        summary += (
+            f" The usual {site.kind or 'write'} from {site.link.caller} to {site.link.callee} never came."
+        )
+    elif harm.repeated:
+        call = harm.repeated.first
+        summary += f" {call.callee} got {case.usual.kind_of(call) or 'a write'} of {call.caller} twice."
+    if not harm.sites:
+        experiment = case.experiment
+        service, callee = experiment.caller or experiment.service, experiment.caller and experiment.service
+        return finding_id(UNEXPLAINED, service, callee, place=[harm.effect]), summary
+    site = harm.sites[-1]  # of several sites that a fault has hit, the last is also tried alone
+    return finding_id(UNEXPLAINED, *site.link, site.kind, [*place_of(site), harm.effect]), summary
+
+
+def _lasting_failure(harm: Harm, case: Case) -> tuple[str, str]:
+    """Return the id and the summary of a failure from which the application has not recovered."""
+    record, run = case.record, harm.run
+    breakages = [seen for seen in record.all_of(Breakage) if seen.last is run]
+    leftovers = [seen for seen in record.all_of(Leftovers) if seen.failed is run]
+    if leftovers or any(is_leftover(seen, case) for seen in breakages):
+        summary = f"After {case.describe_event()}, {describe_failure(run)} again and again. {LEFTOVERS}"
+        return finding_id(UNEXPLAINED, "tests", place=["leftovers"]), summary
+    service, symptom = symptom_of(run, case)
+    if any(seen.failed is run for seen in record.all_of(FailedWithoutFault)):
+        summary = f"After {case.options.outage_s:g} s without any request or fault, {describe_failure(run)}."
+        return finding_id(UNEXPLAINED, service, place=[*symptom, "after-idle"]), summary
+    summary = f"The tests did not pass again on the same data after {case.describe_event()}."
+    summary = " ".join([summary, *map(describe_breakage, breakages)])
+    return finding_id(UNEXPLAINED, service, place=[*symptom, harm.effect]), summary

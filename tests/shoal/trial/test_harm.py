@@ -1,0 +1,245 @@
+"""Harm that the tests have shown gets a finding or makes the run undecided, and its look-alikes pass."""
+
+import asyncio
+import json
+from contextlib import suppress
+
+import pytest
+
+from shoal.trial.report.formats import as_json, as_junit
+from shoal.trial.report.summary import try_report_lines
+from tests.shoal.trial.applications import Client, Web, add_and_count, jobs, new_name, notes, request, worker
+from tests.shoal.trial.simulated import Service, exact_ids_of, gaps_of, ids_of, unexplained_of
+from tests.support.choice import sampled
+from tests.tools.known_truth.projects.build import Project
+from tests.tools.known_truth.projects.draw import check_pair, check_project
+from tests.tools.known_truth.projects.model import Batch, Daemon, Handler
+
+SKIPS, STOPS, STARTS_AGAIN = "skip the call", "stop and report success", "start again"
+
+
+def serving(*calls, **keys):
+    return Project((("notes", Handler(calls)),), **keys)
+
+
+def working(*calls, back_off_s=1.0, **keys):
+    return Project((("job", Handler(calls, is_job=True, back_off_s=back_off_s)),), **keys)
+
+
+@pytest.mark.parametrize(
+    ("project", "experiment", "found"),
+    [
+        (
+            serving(("read", STOPS), ("add", "fail")),
+            "*each LINDEX",
+            ["false-success:web:db:LINDEX@POST-notes-_"],
+        ),
+        (serving(("read", SKIPS), ("add", "fail")), "*each LINDEX", []),
+        (
+            serving(("append", "fail"), ("read", STARTS_AGAIN)),
+            "*each LINDEX",
+            ["unsafe-retry:web:db:RPUSH@POST-notes-_"],
+        ),
+        (
+            serving(("append", "fail"), ("tidy", STARTS_AGAIN)),
+            "*reply to LREM",
+            ["unsafe-retry:web:db:RPUSH@POST-notes-_"],
+        ),
+        (serving(("add", "fail"), ("read", STARTS_AGAIN)), "*each LINDEX", []),
+        (working(("add", SKIPS)), "*each SADD", ["lost-job:worker:db@SADD"]),
+        (
+            working(("add", SKIPS), protocol="unread"),
+            "*store: lose a call once",
+            ["lost-job:worker:store@call"],
+        ),
+        (working(("read", STOPS), ("add", "fail")), "*LINDEX of a job", ["lost-job:worker:db@LINDEX"]),
+        (working(("add", "fail"), back_off_s=18), "*each SADD", []),
+        (working(("add", "fail"), polls=False), "worker: kill", []),
+    ],
+)
+def test_a_control_names_the_cause_of_a_wrong_count(project, experiment, found):
+    assert exact_ids_of(project.tried(experiment)) == found
+
+
+def test_the_jobs_of_earlier_experiments_do_not_pass_for_a_lost_job():
+    project = working(("read", "fail"), ("add", STOPS), back_off_s=18, protocol="sql")
+    experiments = "store: kill", "worker -> db: lose * LREM", "worker -> store: lose each *"
+    assert exact_ids_of(project.tried(*experiments)) == ["lost-job:worker:store@UPDATE-marks"]
+
+
+def test_a_job_that_may_still_be_queued_accuses_nobody():
+    result = working(("add", "fail"), back_off_s=600).tried("*each SADD")
+    assert unexplained_of(result) == ["unexplained:worker:db:SADD@background:missing-write"]
+    assert "The usual SADD from worker to db never came" in result.verdict.undecided[0]
+
+
+def test_a_job_that_is_put_aside_accuses_nobody():
+    async def program(process, volume):
+        db = Client(process)
+        while True:
+            if name := await db("BLMOVE", "jobs", "taken"):
+                try:
+                    await db("SADD", name, 1)
+                except OSError:
+                    await db("LPUSH", "retry-tomorrow", name)
+
+    assert len(unexplained_of(jobs(Service(program)).tried("*each SADD"))) == 1
+
+
+class Guessing(Web):
+    async def get(self, name):
+        with suppress(OSError):
+            return await super().get(name)
+        return 0
+
+
+GUESS = "unexplained:web:db:LLEN@GET-notes-_:wrong-result"
+
+
+def test_a_wrong_answer_without_a_known_cause_is_shown_in_every_report_and_can_be_accepted():
+    result = notes(Guessing.service()).tried("*each LLEN", "*hold reply to LLEN")
+    text = "\n".join(try_report_lines(result))
+    assert unexplained_of(result) == [GUESS]
+    assert [row.effect for row in result.rows] == ["undecided", "undecided"]
+    for shown in (text, as_junit(result)):
+        assert (f"--accept {GUESS}" in shown, "0 notes" in shown) == (True, True)
+    assert text.splitlines()[-1].startswith("UNDECIDED: 1 unexplained in 2 experiments")
+    assert json.loads(json.dumps(as_json(result)))["unexplained"][0]["id"] == GUESS
+
+    accepted = notes(Guessing.service()).tried("*each LLEN", accepted=(GUESS,))
+    assert list(try_report_lines(accepted))[-1].startswith("PASSED: no new errors, 1 accepted")
+
+
+def test_a_wrong_answer_while_the_database_is_down_has_the_id_of_its_call():
+    async def count_only(connect):
+        await asyncio.sleep(1)
+        assert await request(connect, "GET", "a") == 1
+
+    class Counting(Guessing):
+        async def start(self):
+            await self.db("SADD", "a", 1)
+
+    assert unexplained_of(notes(Counting.service(), count_only).tried("db: kill")) == [
+        GUESS.replace("_", "a")
+    ]
+
+
+def test_a_warning_explains_no_harm():
+    result = notes(Guessing.service(attempts=20, pause_s=0)).tried("*each LLEN")
+    assert ([found.kind for found in result.findings], result.verdict.word) == (["retry-storm"], "undecided")
+
+
+def test_harm_in_a_private_view_is_examined_in_the_real_folders():
+    result = notes(Guessing.service()).tried("web: kill", "db: *", "*each LLEN", copies=3, outage_s=60)
+    assert (unexplained_of(result), "0 notes" in result.unexplained[0].output) == ([GUESS], True)
+
+
+def test_harm_on_a_busy_machine_is_put_down_to_the_machine():
+    result = notes(Guessing.service(), busy_until_s=10**6).tried("*each LLEN")
+    assert (result.unexplained, "this machine was busy" in result.verdict.undecided[0]) == ((), True)
+
+
+def test_harm_that_shows_only_once_does_not_pass():
+    class WrongOnce(Web):
+        async def post(self, name):
+            try:
+                await super().post(name)
+            except OSError:
+                if self.volume.setdefault("first", name) != name or seen:
+                    raise
+                seen.append(name)
+
+    seen = []
+    assert len(unexplained_of(notes(WrongOnce.service()).tried("*each RPUSH"))) == 1
+
+
+def test_a_later_finding_explains_the_harm_of_an_earlier_experiment():
+    project = working(("add", SKIPS), protocol="http")
+    result = project.tried("store: kill", "*hold reply to POST /add", "*unanswered", "*each POST /add")
+    assert exact_ids_of(result) == ["lost-job:worker:store@POST-add"]
+    assert "undecided" not in [row.effect for row in result.rows]
+
+
+def test_background_work_without_a_write_may_be_late():
+    async def copier(process, volume):
+        while True:
+            with suppress(OSError):
+                copied.append(await Client(process)("LLEN", "settings"))
+            await asyncio.sleep(0.1)
+
+    async def tests(connect):
+        before = len(copied)
+        await add_and_count(connect)
+        assert len(copied) > before
+
+    copied = []
+    assert ids_of(notes(Web.service(), tests, {"copier": Service(copier)}).tried("copier: kill")) == []
+
+
+def test_a_worker_whose_writes_cannot_be_counted_leaves_a_gap():
+    async def enqueue_by_get(connect):
+        await request(connect, "GET", f"new-{(name := new_name())}")
+        await asyncio.sleep(1.5)
+        assert await request(connect, "GET", name) == 1
+
+    class Lazy(Web):
+        async def get(self, name):
+            return await (self.db("RPUSH", "jobs", name[4:]) if name[:4] == "new-" else super().get(name))
+
+    result = notes(Lazy.service(), enqueue_by_get, {"worker": worker()}).tried("*each SADD")
+    assert (ids_of(result), "no write that Shoal can count" in gaps_of(result)) == ([], True)
+
+
+@pytest.mark.parametrize(
+    ("daemon", "found"),
+    [
+        (Daemon(0, 0, "on-failure"), ["lasting-damage:mailer@start"]),
+        (Daemon(0, None, "on-failure"), ["crash:mailer@exit-0:db"]),
+    ],
+)
+def test_a_daemon_that_exits_with_code_0_is_no_job(daemon, found):
+    assert set(found) <= set(exact_ids_of(Project((("daemon", daemon),)).tried("db: kill")))
+
+
+@pytest.mark.parametrize("duration_s", [12, 40])
+def test_a_job_of_any_duration_may_finish(duration_s):
+    result = Project((("batch", Batch(duration_s, 0)),)).tried("*hold*", "*lose*", "db: *")
+    assert ids_of(result) == ["no-restart-policy:report"]
+
+
+def test_a_control_that_is_too_short_for_a_job_accuses_nobody():
+    async def once(process, volume):
+        if not volume.setdefault("starts", []):
+            volume["starts"].append(1)
+            await asyncio.sleep(500)
+        return 0
+
+    result = notes(Web.service(), others={"report": Service(once, "on-failure")}).tried("report: kill")
+    assert unexplained_of(result) == ["unexplained:report@exit-0"]
+
+
+def test_a_lock_whose_release_is_swallowed_is_an_error():
+    class Careless(Web):
+        async def post(self, name):
+            if not await self.db("SET", "lock", 1, "EX", 86400):
+                raise FileExistsError
+            await super().post(name)
+            with suppress(OSError):
+                await self.db("UNLINK", "lock")
+
+    result = notes(Careless.service()).tried("*each UNLINK")
+    assert "lasting-damage:web@POST-notes-_:SET" in exact_ids_of(result)
+
+
+@pytest.mark.parametrize("seed", sampled(range(1, 21), "7", "8"))
+def test_a_generated_project_gets_its_true_verdict(seed):
+    (checked,) = check_project(seed)
+    expected = ("failed", True) if checked.truth == "wrong" else ("passed", False)
+    assert (checked.word, checked.is_named) == expected, checked.description
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(1, 4))
+def test_an_accepted_bug_of_a_generated_project_excuses_no_other(seed):
+    checks = check_pair(seed)
+    assert [checked.word for checked in checks] == ["passed", "failed", "failed"], checks
