@@ -3,6 +3,7 @@
 Each row below shows a module and its job:
 
     by_model/           one judge for each model of a workload, which all front ends call
+    bugs/               tells the bugs of a failed history apart, so that each can be accepted alone
     history.py          records the clients' requests and responses, with their times
     lines.py            parses a history from lines that clients print in containers
     jepsen.py           reads and writes histories in Jepsen's JSON form

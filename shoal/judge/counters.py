@@ -77,9 +77,7 @@ def _reads_out_of_bounds(
 
     A read is also yielded if its change from ``initial`` is not a multiple of the GCD of all added amounts.
     """
-    rising, falling = [add for add in adds if add.argument > 0], [add for add in adds if add.argument < 0]
-    least_up, most_up = _running_total_of_confirmed_adds(rising), _running_total_of_started_adds(rising)
-    least_down, most_down = _running_total_of_confirmed_adds(falling), _running_total_of_started_adds(falling)
+    bounds = bounds_of_sum(adds)
     divisor = math.gcd(*{add.argument for add in adds}) or 1
     for read in reads:
         if not (
@@ -88,9 +86,20 @@ def _reads_out_of_bounds(
             yield read
             continue
         added = int(read.result) - initial
-        least, most = least_up(read.begin) + most_down(read.end), most_up(read.end) + least_down(read.begin)
+        least, most = bounds(read)
         if added % divisor or not least <= added <= most:
             yield read
+
+
+def bounds_of_sum(adds: Sequence[Operation]) -> Callable[[Operation], tuple[int, int]]:
+    """Return a function that maps a read to the least and the greatest sum of ``adds`` that it can see."""
+    rising, falling = [add for add in adds if add.argument > 0], [add for add in adds if add.argument < 0]
+    least_up, most_up = _running_total_of_confirmed_adds(rising), _running_total_of_started_adds(rising)
+    least_down, most_down = _running_total_of_confirmed_adds(falling), _running_total_of_started_adds(falling)
+    return lambda read: (
+        least_up(read.begin) + most_down(read.end),
+        most_up(read.end) + least_down(read.begin),
+    )
 
 
 def _running_total_of_confirmed_adds(adds: Sequence[Operation]) -> Callable[[float], int]:

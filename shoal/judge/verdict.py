@@ -11,7 +11,7 @@ import sys
 import traceback
 from collections import deque
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from types import CodeType
 from typing import Any, Literal
 
@@ -119,6 +119,17 @@ class Harm:
 
 
 @dataclass(frozen=True, slots=True)
+class BugName:
+    """The parts of the id of one bug. Without a ``kind``, all but the place are those of its finding."""
+
+    kind: str
+    place: str
+    """What tells the bug from others of its kind; "" stands for all of them."""
+    cause: str = ""
+    symptom: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class Finding:
     """One violation that a run or a judge has found, with its evidence."""
 
@@ -155,6 +166,8 @@ class Finding:
     """What its check could not judge. These reasons matter only once the user has accepted the finding."""
     exit_digest: str = field(default="", compare=False)
     """If a program has exited by itself: the digest of its exit code and its error report."""
+    names: tuple[BugName, ...] = field(default=(), compare=False)
+    """The bug that it shows, followed by others that can look the same. Accepting any of them accepts it."""
 
     @property
     def harm_seen_at(self) -> float:
@@ -180,6 +193,10 @@ class Finding:
         return self.subject
 
     checker = name
+
+    def with_doubts(self, *doubts: str) -> Finding:
+        """Return the finding with further reasons why accepting it leaves the run undecided."""
+        return replace(self, doubts=(*self.doubts, *doubts))
 
 
 @dataclass(frozen=True, slots=True)

@@ -69,21 +69,25 @@ class AcceptanceTally:
 
     ids: Sequence[str] = ()
     _times: Counter[str] = field(default_factory=Counter)
-    _texts: dict[str, str] = field(default_factory=dict)
+    _covered: dict[str, dict[str, str]] = field(default_factory=dict)
+    """For each accepted id, the exact ids of its failures, with the text of the first of each."""
     _detours: int = 0
 
     def count_run(self, result: Result) -> None:
         """Count the accepted failures of a seed."""
         for failure in result.accepted:
             self._times[failure.id] += 1
-            self._texts.setdefault(failure.id, failure.text)
+            self._covered.setdefault(failure.id, {}).setdefault(failure.exact_id, failure.text)
         self._detours += result.detour is not None
 
     def summary_lines(self) -> Iterator[str]:
-        """Yield a line for each accepted id."""
+        """Yield a line for each accepted id, and one for each bug that a broad id has covered."""
         for accepted in self.ids:
             if times := self._times[accepted]:
-                yield f"Accepted {counted(times, 'time')}: {accepted}, {self._texts[accepted]}"
+                yield f"Accepted {counted(times, 'time')}: {accepted}, {self._first_text(accepted)}"
+                covered = self._covered[accepted]
+                if "@" not in accepted and [*covered] != [accepted]:
+                    yield from (f"  It covers {exact}, {text}" for exact, text in covered.items())
             else:
                 yield f"Accepted, but not seen: {accepted}"
         if self._detours:
@@ -91,8 +95,12 @@ class AcceptanceTally:
             yield f"To judge the data, Shoal played {seeds} again without the faults that led there."
 
     def as_json(self) -> list[dict[str, Any]]:
-        """Return each accepted id with its count, and with the text of its first failure."""
+        """Return each accepted id with its count, the text of its first failure, and the exact ids."""
         return [
-            {"id": accepted, "count": self._times[accepted], "text": self._texts.get(accepted, "")}
+            {"id": accepted, "count": self._times[accepted], "text": self._first_text(accepted)}
+            | {"exact_ids": [*self._covered.get(accepted, ())]}
             for accepted in self.ids
         ]
+
+    def _first_text(self, accepted: str) -> str:
+        return next(iter(self._covered.get(accepted, {}).values()), "")

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from shoal.scenario.results.causes import harm_of
-from shoal.scenario.results.failure_ids import failure_id
+from shoal.scenario.results.failure_ids import broad_id
 from shoal.scenario.results.first_start import with_first_start_decided
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.variant import FaultSelection
@@ -23,6 +23,6 @@ def with_control_on_installed_system(result: Result, play: Callable[[FaultSelect
     control = play(replace(FaultSelection.of(range(max(steps) + 1), harm.seen_at), is_installed=True))
     if control.passed:
         return with_first_start_decided(result, is_needed=True)
-    if failure_id(finding) in map(failure_id, control.verdict.findings):
+    if broad_id(finding) in map(broad_id, control.verdict.findings):
         return with_first_start_decided(result, is_needed=False)
     return result

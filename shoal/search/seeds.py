@@ -24,7 +24,7 @@ from shoal.scenario.results.coverage import Coverage
 from shoal.scenario.results.failure_ids import failure_id
 from shoal.scenario.results.fault_effects import count_faults_on_working_system, describe_fault_timing
 from shoal.scenario.results.result import Result
-from shoal.search.failures import FailureSignature, signature
+from shoal.search.failures import FailureSignature, bug_signature
 from shoal.search.runs import RunT, SeededRun
 
 GROUPS_MAX = 20
@@ -103,7 +103,7 @@ class SeedSearch(Generic[RunT]):
     def _count_run(self, run: RunT) -> None:
         self.runs.count_run(run)
         if findings := run.verdict.findings:
-            group = self.groups.setdefault(signature(findings[0]), FailureGroup(run, self.took_s))
+            group = self.groups.setdefault(bug_signature(findings[0]), FailureGroup(run, self.took_s))
             group.count += 1
             if len(group.seeds) < SEEDS_KEPT:
                 group.seeds.append(run.seed)

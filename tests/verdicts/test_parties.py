@@ -119,6 +119,9 @@ def test_only_a_random_fault_that_met_the_workload_makes_up_for_a_starved_one(ma
     parties = FailureCauseClassifier((), tuple, tests_programs=True)
     parties.record_slowdown(InfrastructureSlowdown(0, 4, "it was busy", "run it again", is_load=True))
     assert parties.attribute_workload_blame(result.workloads[0], [starved, other]).verdict.word == word
+    failed = replace(result.workloads[0], verdict=Verdict((Finding("traffic", "a stale read", 99.0),)))
+    (finding,) = parties.attribute_workload_blame(failed, [starved, other]).verdict.findings
+    assert bool(finding.doubts) == (word == "undecided"), "accepting the finding must not hide the starvation"
 
 
 def stalled(swarm):

@@ -89,12 +89,6 @@ def judge_with_final_reads(
         reasons = [*_why_final_reads_are_incomplete(final, ending)]
     elif not reasons and not losses:
         reasons = [*judged.verdict.undecided]
-    # Without earlier reads, the final reads are all that there is to judge.
-    has_reads = any(call.phase == "run" and not written_key_value_pairs(call) for call in history)
-    doubts = judged.verdict.undecided if has_reads else ()
-    losses, differences = (
-        [replace(finding, doubts=doubts) for finding in found] for found in (losses, differences)
-    )
     return judged._replace(
         verdict=Verdict((*losses, *findings, *differences), tuple(reasons)),
         headlines=(*losses, *keep_only_first_finding(findings, judged.sentence), *differences),

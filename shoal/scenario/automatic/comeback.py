@@ -13,6 +13,7 @@ from shoal.scenario.automatic.crashes import AT_ONCE_LIVE_S, AT_ONCE_S, UP_S
 from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.automatic.programs import Program
 from shoal.scenario.automatic.wording import with_context, with_last_error
+from shoal.scenario.results.failure_ids import error_codes, names_at
 from shoal.scenario.results.outcomes import COMES_BACK, CheckOutcome, Claim
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.worlds.exits import ProgramExit
@@ -252,8 +253,8 @@ class ComebackCheck:
             return self._claim.unchecked(crashes.describe_unclear_end(program, last))
         if excuse is not None:
             return self._excused(excuse, text)
-        is_certain, digest = excuses.is_repeated_crash(facts, failures), crashes.digest_of_exit(last)
-        return self._violated(text, failures[0].at, last.cause, is_certain=is_certain, exit_digest=digest)
+        is_certain = excuses.is_repeated_crash(facts, failures)
+        return self._violated(text, failures[0].at, last.cause, is_certain=is_certain, end=last)
 
     def _excuse_for_failures(self) -> excuses.Excuse | None:
         program, failures = self.program, self._failures
@@ -281,9 +282,9 @@ class ComebackCheck:
         )
 
     def _violated(
-        self, text: str, at: float, cause: str, *, is_certain: bool = False, exit_digest: str = ""
+        self, text: str, at: float, cause: str, *, is_certain: bool = False, end: ProgramExit | None = None
     ) -> CheckOutcome:
-        name = self.program.name
+        name, symptom = self.program.name, self.state.health_failure or self.state.error
         sentence = f"{name} did not come back: {text}"
         finding = Finding(
             "recovery",
@@ -292,8 +293,9 @@ class ComebackCheck:
             subject=name,
             cause=cause,
             is_certain=is_certain,
-            exit_digest=exit_digest,
-            symptom=self.state.health_failure or self.state.error,
+            exit_digest=crashes.digest_of_exit(end) if end else "",
+            symptom=symptom,
+            names=crashes.names_of_exit(end) if end else names_at(error_codes(symptom)),
         )
         key = f"`may_stay_down: [{self.program.name_in_keys}]`"
         return self._claim.violated(with_context(self.facts, finding, [name], key=key))

@@ -11,12 +11,12 @@ from dataclasses import replace
 
 from shoal.judge.printed import compile_pattern
 from shoal.judge.values import counted
-from shoal.judge.verdict import Finding, Verdict
+from shoal.judge.verdict import BugName, Finding, Verdict
 from shoal.scenario.automatic.excuses import explanation_of_exit, is_repeated_crash, stopping_command
 from shoal.scenario.automatic.facts import CLOCK_ERROR_S, Facts
 from shoal.scenario.automatic.programs import Program
 from shoal.scenario.automatic.wording import with_context
-from shoal.scenario.results.failure_ids import digest_of_report
+from shoal.scenario.results.failure_ids import digest_of_report, error_codes, names_at
 from shoal.scenario.results.outcomes import NO_CRASH, CheckOutcome, Claim
 from shoal.scenario.worlds.exits import FATAL_SIGNALS, STOPPED, ProgramExit
 from shoal.scenario.worlds.transcript import EXITS_MAX
@@ -59,10 +59,11 @@ def _finding_for_each_kind(
     facts: Facts, program: Program, crashes: Sequence[ProgramExit], at_start: set[ProgramExit]
 ) -> Iterator[Finding]:
     """Yield a finding for each kind of crash, so that accepting one kind hides no other."""
-    kinds: dict[str, list[ProgramExit]] = {}
+    kinds: dict[str, dict[tuple[BugName, ...], list[ProgramExit]]] = {}
     for end in crashes:
-        kinds.setdefault(digest_of_exit(end), []).append(end)
-    for alike in list(kinds.values())[: KINDS_MAX + len(facts.scenario.accept)]:
+        kinds.setdefault(digest_of_exit(end), {}).setdefault(names_of_exit(end), []).append(end)
+    shown = list(kinds.values())[: KINDS_MAX + len(facts.scenario.accept)]
+    for alike in (alike for by_code in shown for alike in by_code.values()):
         yield from _judge_exit(facts, program, alike, is_starting=alike[0] in at_start).verdict.findings
 
 
@@ -107,6 +108,11 @@ def _judge_exit(
 def digest_of_exit(end: ProgramExit) -> str:
     """Return the part of a failure's id that tells one kind of exit from another."""
     return digest_of_report(end.code, end.error_report or end.message)
+
+
+def names_of_exit(end: ProgramExit) -> tuple[BugName, ...]:
+    """Return the names that tell apart the exits whose errors differ only in a code, such as a status."""
+    return names_at(error_codes(end.error_report or end.message))
 
 
 def is_fatal_exit(program: Program, end: ProgramExit) -> bool:
@@ -223,5 +229,6 @@ def _finding(facts: Facts, program: Program, exits: Sequence[ProgramExit], text:
         cause=exits[0].cause,
         is_certain=is_certain,
         exit_digest=digest_of_exit(exits[0]),
+        names=names_of_exit(exits[0]),
     )
     return with_context(facts, finding, [program.name], key=f"`{key}: [{name}]`")

@@ -6,10 +6,11 @@ import re
 from collections.abc import Iterable, Sequence
 from decimal import Decimal
 
-from shoal.judge.verdict import Finding
+from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.automatic.wording import with_context, with_last_error
 from shoal.scenario.observers.watches import ANSWER_LENGTH_MAX
+from shoal.scenario.results.failure_ids import names_at
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.results.result import WatchAnswer
 
@@ -20,6 +21,7 @@ def check_never_falls(facts: Facts, name: str, answers: Iterable[WatchAnswer]) -
     """Check that a watch's numeric answer has not decreased in any of its containers."""
     claim = Claim("never falls", f"watch {name}")
     latest: dict[str, WatchAnswer] = {}
+    falls: dict[str, Finding] = {}
     unreadable = ""
     for answer in answers:
         if answer.watch != name or not answer.ok:
@@ -32,15 +34,17 @@ def check_never_falls(facts: Facts, name: str, answers: Iterable[WatchAnswer]) -
         before = latest.get(answer.container)
         if before is not None and Decimal(answer.said) < Decimal(before.said):
             text = f"{answer.subject} fell from {before.said} to {answer.said}, although it has `never_falls`"
-            return claim.violated(_finding(facts, name, text, [answer]))
+            is_reset = Decimal(answer.said) <= 0 and Decimal(before.said) > 1
+            if (place := "fell-to-zero" if is_reset else "fell") not in falls:
+                falls[place] = _finding(facts, name, text, [answer], place)
         latest[answer.container] = answer
-    if unreadable:
-        return claim.unchecked(unreadable)
+    doubts = [unreadable] if unreadable else []
     if silent := [
         container for container in facts.scenario.watch[name].containers if container not in latest
     ]:
-        return claim.unchecked(f"watch {name} never got a number in {', '.join(silent)}")
-    return claim.held()
+        doubts.append(f"watch {name} never got a number in {', '.join(silent)}")
+    findings = tuple(finding.with_doubts(*doubts[:1]) for finding in falls.values())
+    return claim.judged(Verdict(findings) if findings else Verdict(undecided=tuple(doubts[:1])))
 
 
 def check_same_at_end(
@@ -58,10 +62,12 @@ def check_same_at_end(
     if steady_s < settle_s / 2:
         return claim.unchecked(f"the answers of watch {name} still change ({listed}): make `settle` longer")
     text = f"watch {name} has `same_at_end`, but its answers still differ after {settle_s:g} s: {listed}"
-    return claim.violated(_finding(facts, name, text, answers))
+    return claim.violated(_finding(facts, name, text, answers, "differs"))
 
 
-def _finding(facts: Facts, name: str, text: str, answers: Sequence[WatchAnswer]) -> Finding:
+def _finding(facts: Facts, name: str, text: str, answers: Sequence[WatchAnswer], place: str) -> Finding:
     suspects = facts.programs_named(*(answer.container for answer in answers))
-    finding = Finding("watch", with_last_error(facts, text, suspects), answers[-1].at, subject=name)
+    finding = Finding(
+        "watch", with_last_error(facts, text, suspects), answers[-1].at, subject=name, names=names_at(place)
+    )
     return with_context(facts, finding, suspects)

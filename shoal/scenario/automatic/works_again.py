@@ -15,6 +15,7 @@ from shoal.scenario.automatic import excuses
 from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.automatic.programs import hostname_of, servers_of
 from shoal.scenario.automatic.wording import with_context, with_last_error
+from shoal.scenario.results.failure_ids import error_codes, names_at
 from shoal.scenario.results.outcomes import WORKS_AGAIN, CheckOutcome, Claim
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.schema import model
@@ -231,6 +232,7 @@ class TrafficCheck:
             is_certain=last.status in LASTING_STATUSES,
             is_unknown=last.is_unknown,
             symptom=said,
+            names=names_at(error_codes(said)),
         )
         # The fault that began the outage need not be the one that made it last.
         harm = Harm(self._worked_at, last.ended, seen_at=self._broke_at, is_lasting=True)

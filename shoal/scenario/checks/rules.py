@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import itertools
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from shoal.judge import (
     Finding,
@@ -13,6 +15,7 @@ from shoal.judge import (
     Verdict,
     read_history,
 )
+from shoal.judge.bugs.separation import BugSeparation
 from shoal.judge.by_model.table import judge
 from shoal.judge.by_model.terms import JudgeOptions, ModelVerdict
 from shoal.judge.jepsen import TRANSACTION
@@ -21,7 +24,7 @@ from shoal.scenario.checks.at_risk import with_write_counts_around_faults
 from shoal.scenario.checks.evidence import CheckResult, RunObservations
 from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.models.table import MODELS
-from shoal.scenario.results.failure_ids import digest_of_report
+from shoal.scenario.results.failure_ids import digest_of_report, error_codes, names_at
 from shoal.scenario.results.outcomes import Claim
 from shoal.scenario.results.workload_result import (
     OperationResult,
@@ -48,12 +51,16 @@ LATE_S = 0.05
 def check_output_rules(run: RunObservations) -> CheckResult:
     """Check the containers' output against each rule under the scenario key `judge`.
 
-    Each rule contributes at most one finding, or else the reasons why it could not be decided.
+    Each rule contributes its first finding, or else the reasons why it could not be decided.
     """
     outcomes, histories = [], []
     for rule in run.scenario.judge:
         judged, history = check_output_against_rule(
-            rule, run.output, run.now, 0.0 if run.is_simulated else LATE_S
+            rule,
+            run.output,
+            run.now,
+            0.0 if run.is_simulated else LATE_S,
+            finds_all_bugs=bool(run.scenario.accept),
         )
         if history:
             model = MODELS[rule.model]
@@ -70,15 +77,16 @@ def check_output_rules(run: RunObservations) -> CheckResult:
 
 
 def check_output_against_rule(
-    rule: ScenarioRule, printed: ContainerOutput, end: float, late_s: float
+    rule: ScenarioRule, printed: ContainerOutput, end: float, late_s: float, *, finds_all_bugs: bool = False
 ) -> tuple[ModelVerdict, History | None]:
     """Check the containers' output against one `judge` rule.
 
     Return the verdict and, if the rule has a `model`, the history of operations parsed from the output.
     ``end`` is the current time. A line may have been timestamped up to ``late_s`` seconds after the program
-    printed it.
+    printed it. With ``finds_all_bugs``, the bugs that the first finding hides become findings, too.
     """
     name, history, judged = describe_rule(rule), None, ModelVerdict(Verdict())
+    failed: list[BugSeparation] = []
     gaps = printed.log_gaps_of(rule.containers)
     verdict = Verdict(undecided=tuple(map(str, gaps[:GAPS_MAX])))
     if not rule.model:
@@ -88,8 +96,13 @@ def check_output_against_rule(
             history = read_history(_lines_for_rule(rule, printed, late_s))
             judged = _judge_with_model(rule, history)
             verdict = Verdict(judged.headlines, judged.verdict.undecided)
-            if late_s and not verdict.findings:
-                verdict += _check_per_client_order(rule, printed, late_s)
+            failed += [BugSeparation(rule.model, history, judged)] if verdict.findings else []
+            if late_s and (finds_all_bugs or not failed):
+                failed += itertools.islice(
+                    _check_per_client_order(rule, printed, late_s), None if finds_all_bugs else 1
+                )
+            if failed and not verdict.findings:
+                verdict += Verdict(failed[0].judged.headlines)
         except ValueError as error:  # a BadLine, or a function that the model does not know
             verdict = Verdict((Finding("judge", str(error), end),), (f"the history cannot be read: {error}",))
         except HistoryFull as error:
@@ -99,10 +112,11 @@ def check_output_against_rule(
         return judged._replace(verdict=Verdict(undecided=reasons)), history
     first = min(verdict.findings, key=lambda finding: finding.at)
     at = end if first.kind == SELDOM else first.at
-    # This finding stands for all, so its id must differ if the rule is also broken in another way.
+    # A broad id stands for all findings, so it must differ if the rule is also broken in another way.
+    lines = _matching_texts(rule, printed)
     ways = {
         *(other.kind for other in (*verdict.findings, *judged.verdict.findings)),
-        *_kinds_of_lines(rule, printed),
+        *(digest_of_report("", text) for text in lines),
     }
     finding = Finding(
         "judge",
@@ -112,18 +126,45 @@ def check_output_against_rule(
         name,
         judged_as=first.kind,
         cause=" ".join(sorted(ways)),
-        doubts=reasons,
+        names=names_at("-".join(sorted(set(filter(None, map(error_codes, lines)))))),
     )
-    return judged._replace(verdict=Verdict((finding,))), history
+    findings = [finding.with_doubts(*reasons)]
+    if failed:
+        findings = _with_bugs_apart(finding, failed, finds_all=finds_all_bugs)
+        if not judged.verdict.findings:  # only the order of one client has failed
+            findings = [each.with_doubts(*reasons) for each in findings]
+    return judged._replace(verdict=Verdict(tuple(findings))), history
 
 
-def _kinds_of_lines(rule: ScenarioRule, printed: ContainerOutput) -> set[str]:
-    """Return a digest for each kind of line that matches a rule's pattern."""
+def _with_bugs_apart(first: Finding, failed: Sequence[BugSeparation], *, finds_all: bool) -> list[Finding]:
+    """Return a printed history's first finding with its names, followed by the bugs that it hides.
+
+    ``failed`` has a separation for each way to date the lines that has failed. The first has found ``first``.
+    """
+    findings, doubts = list[Finding](), list[str]()
+    for separation in failed:
+        named, hidden = separation.name([first], finds_all=finds_all, are_its_own=separation is failed[0])
+        findings += *named, *hidden
+        doubts += separation.doubts
+    return [
+        replace(
+            finding,
+            subject=first.subject,
+            cause=finding.cause or finding.judged_as,
+            names=tuple(replace(name, cause=name.cause or name.kind) for name in finding.names),
+            doubts=tuple(f"{first.subject}: {doubt}" for doubt in doubts[:GAPS_MAX]),
+        )
+        for finding in findings
+    ]
+
+
+def _matching_texts(rule: ScenarioRule, printed: ContainerOutput) -> set[str]:
+    """Return the distinct lines that match a rule's pattern."""
     if rule.model:
         return set()
     pattern = compile_pattern(rule.printed)
     texts = {text.encode(errors="replace").decode() for _, _, text in _lines_for_rule(rule, printed)}
-    return {digest_of_report("", text) for text in texts if pattern.search(text)}
+    return {text for text in texts if pattern.search(text)}
 
 
 def _lines_for_rule(
@@ -141,8 +182,10 @@ def _lines_for_rule(
     ]
 
 
-def _check_per_client_order(rule: ScenarioRule, printed: ContainerOutput, late_s: float) -> Verdict:
-    """Look for consistency violations that only the exact order of one client's operations reveals.
+def _check_per_client_order(
+    rule: ScenarioRule, printed: ContainerOutput, late_s: float
+) -> Iterator[BugSeparation]:
+    """Yield the consistency violations that only the exact order of one client's operations reveals.
 
     The main check widens every operation's time span, because a line may be timestamped ``late_s`` seconds
     after it was printed. But the lines of one container are never reordered. So the history is checked again
@@ -162,11 +205,9 @@ def _check_per_client_order(rule: ScenarioRule, printed: ContainerOutput, late_s
             if line.who != client
         ]
         history = read_history([*own, *others])
-        if findings := judge(
-            rule.model, history, JudgeOptions(steps_max=STEPS_FOR_EACH * len(history))
-        ).headlines:
-            return Verdict(findings)
-    return Verdict()
+        terms = JudgeOptions(steps_max=STEPS_FOR_EACH * len(history))
+        if (judged := judge(rule.model, history, terms)).headlines:
+            yield BugSeparation(rule.model, history, judged, terms)
 
 
 def _judge_with_model(rule: ScenarioRule, history: History) -> ModelVerdict:

@@ -4,11 +4,16 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from fractions import Fraction
 
-from shoal.judge.verdict import Verdict
+from msgspec import structs
+
+from shoal.judge.values import counted
+from shoal.judge.verdict import BugName, Finding, Verdict
 from shoal.scenario.checks.evidence import RunObservations
 from shoal.scenario.observers.parties import FailureCauseClassifier
+from shoal.scenario.results.failure_ids import names_up_to
 from shoal.scenario.results.outcomes import KEEPS_LIMITS, CheckOutcome, Claim
 from shoal.scenario.results.traffic_figures import Sample, format_latency, format_percentage, percentile
 from shoal.scenario.workload.traffic import (
@@ -18,6 +23,8 @@ from shoal.scenario.workload.traffic import (
     sample_failure,
 )
 from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
+
+TOO_MANY = f"a run keeps {SAMPLES_MAX:,} requests: choose a longer time for every"
 
 
 def check_traffic_limits(run: RunObservations) -> Iterator[CheckOutcome]:
@@ -32,13 +39,55 @@ def check_traffic_limits(run: RunObservations) -> Iterator[CheckOutcome]:
         yield Claim(KEEPS_LIMITS, spec.name).judged(verdict)
 
 
+def with_extent_of_losses(outcome: CheckOutcome, run: RunObservations) -> CheckOutcome:
+    """Name each finding about `may_lose` by how many requests have failed, which only the end shows."""
+    if outcome.check != KEEPS_LIMITS or not outcome.verdict.findings:
+        return outcome
+    specs = {number: spec for number, spec in enumerate(run.scenario.traffic) if spec.name == outcome.subject}
+    samples = [sample for sample in run.traffic.samples if sample.traffic in specs]
+    allowed = min((_allowed_failures(spec.may_lose, len(samples)) for spec in specs.values()), default=0)
+    if not run.scenario.accept:  # one finding is enough then
+        allowed = math.inf
+    verdict = replace(outcome.verdict, findings=())
+    doubts = [f"{outcome.subject}: {TOO_MANY}"] if len(run.traffic.samples) >= SAMPLES_MAX else []
+    for finding in outcome.verdict.findings:
+        if finding.names:  # a latency
+            verdict += Verdict((finding,))
+            continue
+        named, *hidden = _losses_by_status(finding.with_doubts(*doubts), samples, allowed)
+        verdict += Verdict((named,)) + run.parties.attribute_blame(Verdict(tuple(hidden)))
+    return structs.replace(outcome, verdict=verdict)
+
+
+def _allowed_failures(limit: int | str | None, sent: int) -> float:
+    if isinstance(limit, str):
+        return math.floor(Fraction(limit.removesuffix("%").strip()) * sent / 100)
+    return math.inf if limit is None else limit
+
+
+def _losses_by_status(finding: Finding, samples: Sequence[Sample], allowed: float) -> Iterator[Finding]:
+    """Yield the finding, and one for each other answer that breaks the limit without the earlier ones."""
+    by_status: dict[int, list[Sample]] = {}
+    for sample in samples:
+        if not sample.ok:
+            by_status.setdefault(sample.status, []).append(sample)
+    groups = sorted(by_status.values(), key=lambda group: all(lost.cause != finding.cause for lost in group))
+    own, *others = groups or [[]]
+    yield replace(finding, names=names_up_to(len(own), "requests"))
+    others.sort(key=len)
+    while sum(map(len, others)) > allowed:
+        group = others.pop()
+        text = f"{finding.subject}: {counted(len(group), 'more request')} failed: {group[-1].said}"
+        names = (*names_up_to(len(group), "requests"), BugName(finding.kind, "", finding.cause))
+        facts = replace(sample_failure(group[-1]), names=names)
+        yield facts.as_finding("traffic", text, group[-1].ended, finding.subject)
+
+
 def judge_error_rate_and_latency(traffic: FinishedTrafficSamples, parties: FailureCauseClassifier) -> Verdict:
     """Return the verdict on the error rate and the latency limits of an entry of `traffic`."""
     spec, verdict = traffic.spec, Verdict()
     if traffic.is_cut:
-        return _undecided_verdict(
-            traffic, f"a run keeps {SAMPLES_MAX:,} requests: choose a longer time for every"
-        )
+        return _undecided_verdict(traffic, TOO_MANY)
     if not traffic.samples:
         return _undecided_verdict(traffic, "no request was sent: let the run last longer")
     if isinstance(spec.may_lose, str):
@@ -81,7 +130,8 @@ def _check_latency(
     if measured_s > limit_s:
         limit_s += traffic.overhead_s
     slow = [sample for sample in samples if sample.took_s > limit_s]
-    return _check_share_of_bad_requests(traffic, slow, 100 - percent, text, FailureFacts(name), parties)
+    facts = FailureFacts(name, names=names_up_to(1000 * measured_s, "ms"))
+    return _check_share_of_bad_requests(traffic, slow, 100 - percent, text, facts, parties)
 
 
 def _check_share_of_bad_requests(

@@ -17,9 +17,10 @@ def check_workloads(run: RunObservations) -> CheckResult:
     results, unfinished = [*run.unread], []
     for workload in run.traffic.workloads:
         if not workload.is_scripted:
+            result = workload.judge_operations(finds_all_bugs=bool(run.scenario.accept))
             results.append(
                 run.parties.attribute_workload_blame(
-                    with_write_counts_around_faults(workload.judge_operations(), run.faults), run.faults
+                    with_write_counts_around_faults(result, run.faults), run.faults
                 )
             )
         elif not workload.is_finished:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
@@ -59,8 +60,9 @@ class ExpectStepChecker:
             try:
                 await self._check_once(step)
                 break
-            except StepFailed:
+            except StepFailed as error:
                 if self._testbed.now() + RETRY_S > deadline:
+                    error.facts = replace(error.facts, doubts=_doubts_about_further_expectations(step))
                     raise
             await self._testbed.sleep_until(self._testbed.now() + RETRY_S)
 
@@ -217,6 +219,15 @@ class ExpectStepChecker:
                 lost = f"{node} was down or did not answer, so its counts are missing"
                 reason = f"no_drops at {step.at:g} s: {lost}"
                 self.unchecked[reason] = Claim(STEP_SUCCEEDS, describe_step(step)).unchecked(reason)
+
+
+def _doubts_about_further_expectations(step: ExpectStep) -> tuple[str, ...]:
+    """Return why accepting a step's failure decides nothing, if the step has several expectations."""
+    stated = (step.reachable is not None, step.resolves, step.fetches, step.throughput)
+    stated_too = (step.service or step.converged, *step.no_drops, *step.drops)
+    if sum(map(bool, (*stated, *stated_too))) < 2:
+        return ()
+    return (f'"{describe_step(step)}" stops at its first failure: give each expectation a step of its own',)
 
 
 def count_drops(snapshot: SwarmSnapshot) -> dict[str, int]:

@@ -6,6 +6,7 @@ becomes a reason why the run is undecided.
 
 from __future__ import annotations
 
+import dataclasses
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
@@ -149,9 +150,12 @@ class FailureCauseClassifier:
     ) -> WorkloadResult:
         """Return a workload's result, made undecided if a failure of Shoal or the machine may explain it."""
         verdict = self.attribute_blame(result.verdict, is_history=True)
-        if verdict.word == "passed" and (reason := self._describe_starvation(result, faults)):
-            verdict = Verdict(undecided=(f"{result.name}: {reason}",))
-            return replace(result, verdict=verdict, sentence=f"not decided: {reason}")
+        if verdict.word != "undecided" and (reason := self._describe_starvation(result, faults)):
+            doubt = f"{result.name}: {reason}"
+            if not verdict.findings:
+                return replace(result, verdict=Verdict(undecided=(doubt,)), sentence=f"not decided: {reason}")
+            findings = (finding.with_doubts(doubt) for finding in verdict.findings)
+            verdict = dataclasses.replace(verdict, findings=tuple(findings))
         if verdict.findings or not result.verdict.findings:
             return replace(result, verdict=verdict)
         basis = result.basis and replace(result.basis, is_excused=True)

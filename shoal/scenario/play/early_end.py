@@ -16,7 +16,7 @@ from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.automatic.probes import RecoveryProber
 from shoal.scenario.automatic.programs import Program
 from shoal.scenario.play.run import Run
-from shoal.scenario.results.failure_ids import failure_id
+from shoal.scenario.results.failure_ids import accepting_id, failure_id
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE, CheckOutcome, verdict_of
 from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX
 from shoal.scenario.schema.model import is_fault
@@ -46,7 +46,7 @@ class EarlyEnd:
         self._next_look_s = 0.0
         self._decided: set[str] = set()
         """The programs that are down without failing the run."""
-        self._known_exits = {identity.rpartition(":")[2] for identity in scenario.accept}
+        self._known_exits = {identity.partition("@")[0].rpartition(":")[2] for identity in scenario.accept}
         self._known_exits.add(scenario.selection.known_exit)
 
     async def watch(self) -> None:
@@ -129,7 +129,7 @@ class EarlyEnd:
         servers = (program for program in facts.programs.values() if program.is_server)
         outcomes = self._run.parties.attribute_outcomes(check_no_crash(facts, server) for server in servers)
         findings = verdict_of(outcomes).findings
-        return any(failure_id(finding) not in self._scenario.accept for finding in findings)
+        return not all(accepting_id(finding, self._scenario.accept) for finding in findings)
 
     async def _stays_down(self, prober: RecoveryProber, names: set[str]) -> bool:
         """Return whether one of these programs has failed to come back, and record that in the run's log."""
@@ -177,9 +177,9 @@ class EarlyEnd:
             if workload.is_stopping or workload.recording_so_far.model.read_takes:
                 continue  # the items of a queue look lost until the final reads have taken them
             findings = workload.judge_operations().verdict.findings
-            # The whole id is known only at the end, so an answer of an accepted kind ends nothing.
-            accepted = {identity.partition(":")[0] for identity in self._scenario.accept}
-            if any(failure_id(finding).partition(":")[0] not in accepted for finding in findings):
+            # The whole id is known only at the end, so a workload with an accepted failure ends nothing.
+            accepted = {identity.split(":")[1] for identity in self._scenario.accept}
+            if any(failure_id(finding).split(":")[1] not in accepted for finding in findings):
                 self.skips_the_rest = True
                 self._record_end()
                 return

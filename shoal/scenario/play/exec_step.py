@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import json
+import re
 import signal
+from dataclasses import replace
+from decimal import Decimal
 
 from shoal.node.api.frames import demultiplex_text
 from shoal.node.runtime.console import LOST
@@ -23,14 +26,17 @@ from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.observers.expectations import RETRY_S
 from shoal.scenario.play.local_command import LocalCommands
 from shoal.scenario.results.failed_tests import failed_tests
+from shoal.scenario.results.failure_ids import digest_of_report, error_codes, names_at
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.worlds.failure_facts import FailureFacts
+from shoal.scenario.worlds.last_error import last_error
 from shoal.scenario.worlds.testbed import Outcome, StepFailed, Testbed, command_failure
 
 QUOTED_MAX = 200
 KILLED_CODES = (-1, 128 + signal.SIGKILL)
 """The exit codes of a command whose container or host ended while the command was running."""
+_NUMBER = re.compile(r"(?<![\w.])-?\d{1,30}(?:\.\d{1,30})?(?!\w)")
 
 
 async def run_exec_step(
@@ -109,19 +115,55 @@ def _check_exit_code_and_output(step: model.ExecStep, outcome: Outcome) -> None:
     if outcome.code != step.code:
         if abort := describe_simulator_abort(outcome):
             raise StepFailed(abort, SIMULATOR_ABORT)
-        facts = command_failure(outcome)
+        facts, said = command_failure(outcome), last_error(outcome.text.splitlines()) or last
         if tests := failed_tests(outcome.text):  # a test runner has one exit code for all failures
-            facts = facts.during(", ".join(sorted(tests)))
-        raise StepFailed(f"exit code {outcome.code}, not {step.code}: {last}", facts)
-    if step.prints not in outcome.text:
-        raise StepFailed(f'it did not print "{step.prints}": {last}', FailureFacts("missing output"))
-    if step.prints_exactly is not None and _strip_newlines(outcome.text) != _strip_newlines(
-        step.prints_exactly
-    ):
+            facts, said = facts.during(", ".join(sorted(tests))), "\n".join(sorted(tests.values()))
+        place = _place_of_output(said)
+        if wrong := _wrong_output(step, outcome.text):  # accepting the exit code must not hide it
+            place += f"-{wrong.facts.names[0].place}"
         raise StepFailed(
-            f"it printed {_quote_output(outcome.text)}, not {_quote_output(step.prints_exactly)}",
-            FailureFacts("wrong output"),
+            f"exit code {outcome.code}, not {step.code}: {last}", replace(facts, names=names_at(place))
         )
+    if wrong := _wrong_output(step, outcome.text):
+        raise wrong
+
+
+def _wrong_output(step: model.ExecStep, text: str) -> StepFailed | None:
+    """Return the failure of a step whose command has not printed what it expects."""
+    if step.prints not in text:
+        last = last_line(output_tail(text))
+        # The line that has the expected words says more than the last one.
+        words = _NUMBER.sub("", step.prints).strip()
+        line = next((line for line in text.splitlines() if words and words in _NUMBER.sub("", line)), last)
+        facts = FailureFacts("missing output", names=names_at(_place_of_output(line, step.prints)))
+        return StepFailed(f'it did not print "{step.prints}": {last}', facts)
+    if step.prints_exactly is not None and _strip_newlines(text) != _strip_newlines(step.prints_exactly):
+        facts = FailureFacts("wrong output", names=names_at(_place_of_output(text, step.prints_exactly)))
+        return StepFailed(
+            f"it printed {_quote_output(text)}, not {_quote_output(step.prints_exactly)}", facts
+        )
+    return None
+
+
+def _place_of_output(text: str, expected: str = "") -> str:
+    """Tell one wrong output from another: by its words, and by the way in which its numbers are off.
+
+    The numbers themselves change from seed to seed, as the count of lost updates does.
+    """
+    parts = [digest_of_report("", text) if text.strip() else "nothing", error_codes(text)]
+    got, wanted = ([*map(Decimal, _NUMBER.findall(each))] for each in (text, expected))
+    if len(got) == len(wanted):
+        ways = (_way_off(number, right) for number, right in zip(got, wanted, strict=True) if number != right)
+        parts += sorted(set(ways))
+    elif wanted:
+        parts.append("fewer-numbers" if len(got) < len(wanted) else "more-numbers")
+    return "-".join(filter(None, parts))
+
+
+def _way_off(number: Decimal, right: Decimal) -> str:
+    if number * right <= 0 and right:
+        return "other-sign" if number else "zero"
+    return "less" if number < right else "more"
 
 
 def _describe_killing_fault(container: str, node: str, faults: FaultHistory, since: float) -> str:

@@ -20,6 +20,7 @@ from shoal.scenario.checks.evidence import Check, RunObservations
 from shoal.scenario.checks.result import result_from_observations
 from shoal.scenario.checks.started import has_user_programs_under_test
 from shoal.scenario.checks.table import run_checks
+from shoal.scenario.checks.traffic_limits import with_extent_of_losses
 from shoal.scenario.compose.outages import ContainerOutageRecorder
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.faults.counter import SystemUnderTest
@@ -388,7 +389,7 @@ class Run:
         checked = run_checks(evidence, leave_out)
         outcomes = log.all_outcomes([*checked.outcomes, *self.background.outcomes_of_unfinished_steps()])
         context = FindingContext(self.automatic, self.faults, self.first_start, output, log.outputs)
-        outcomes = await context.added_to(outcomes)
+        outcomes = await context.added_to([with_extent_of_losses(outcome, evidence) for outcome in outcomes])
         result = result_from_observations(evidence, testbed.world, self.seed).with_outcomes(outcomes)
         traffic_names = [spec.name for spec in self.scenario.traffic]
         result = replace(

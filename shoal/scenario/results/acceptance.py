@@ -6,14 +6,15 @@ the data, so that run is undecided. search/detours.py then plays the seed again 
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
 from msgspec import structs
 
+from shoal.judge.bugs.terms import SOME_LOST
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
 from shoal.scenario.results.causes import harm_of
-from shoal.scenario.results.failure_ids import failure_id
+from shoal.scenario.results.failure_ids import accepting_id, failure_id
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.results.result import SET_UP, AcceptedFailure, Result
 
@@ -30,41 +31,69 @@ def may_follow_from_outage(finding: Finding) -> bool:
 
 def with_accepted_failures(result: Result, ids: Collection[str]) -> Result:
     """Return the result of a run in which the failures with these ids do not count."""
-    accepted = [finding for finding in result.verdict.findings if failure_id(finding) in ids]
+    result = result.with_outcomes(_with_each_bug_once(outcome, ids) for outcome in result.checks)
+    accepted = [
+        (finding, given) for finding in result.verdict.findings if (given := accepting_id(finding, ids))
+    ]
     if not accepted:
         return result
-    outage = next(filter(ends_the_run, accepted), None)
-    outcomes = [_without_findings(outcome, accepted, outage) for outcome in result.checks]
+    outage = next((finding for finding, _ in accepted if ends_the_run(finding)), None)
+    outcomes = [_without_accepted(outcome, ids, outage) for outcome in result.checks]
     records = [
         AcceptedFailure(
-            id=failure_id(finding),
-            text=(finding.statement or finding.sentence).partition("\n")[0],
+            id=given,
+            exact_id=failure_id(finding),
+            text=_first_line(finding),
             subject=finding.subject,
             at=finding.harm_seen_at,
             ends_the_run=ends_the_run(finding),
             follows_first_start=bool(harm_of(finding).first_start_files),
         )
-        for finding in accepted
+        for finding, given in accepted
     ]
     return structs.replace(result.with_outcomes(outcomes), accepted=tuple(records))
 
 
-def _without_findings(outcome: CheckOutcome, accepted: list[Finding], outage: Finding | None) -> CheckOutcome:
+def _with_each_bug_once(outcome: CheckOutcome, ids: Collection[str]) -> CheckOutcome:
+    """Keep one finding of each bug in a history. Only now are the ids known, as they depend on the faults."""
+    first: dict[object, Finding] = {}
+    for number, finding in enumerate(_with_broad_id_of_first_loss(outcome.verdict.findings)):
+        bug = failure_id(finding), accepting_id(finding, ids)
+        first.setdefault(bug if finding.judged_as else number, finding)
+    return structs.replace(outcome, verdict=replace(outcome.verdict, findings=tuple(first.values())))
+
+
+def _with_broad_id_of_first_loss(findings: Sequence[Finding]) -> Iterator[Finding]:
+    """Let the broad id of a history's first loss cover the later ones, whatever the fault, as in 0.7.0."""
+    fault = next((finding.symptom for finding in findings if finding.judged_as == SOME_LOST.kind), "")
+    for finding in findings:
+        names = (
+            replace(name, symptom=fault) if name.kind == SOME_LOST.kind and not name.place else name
+            for name in finding.names
+        )
+        yield replace(finding, names=tuple(names))
+
+
+def _without_accepted(outcome: CheckOutcome, ids: Collection[str], outage: Finding | None) -> CheckOutcome:
     def excuse(finding: Finding) -> DiscountedFinding | None:
         if outage is None:
             return None
         has_failed_later = finding.kind == "step" and finding.at >= outage.harm_seen_at
-        if finding in accepted or may_follow_from_outage(finding) or has_failed_later:
-            return discount(finding, f"the accepted failure {failure_id(outage)} has left nothing to judge")
+        if accepting_id(finding, ids) or may_follow_from_outage(finding) or has_failed_later:
+            cause = f"the accepted failure {accepting_id(outage, ids)} has left nothing to judge"
+            return discount(finding, cause)
         return None
 
     verdict = discount_findings(outcome.verdict, excuse)
-    waived = [finding for finding in verdict.findings if finding in accepted]
-    verdict = replace(
-        verdict, findings=tuple(finding for finding in verdict.findings if finding not in waived)
-    )
-    verdict += Verdict(undecided=tuple(doubt for finding in waived for doubt in finding.doubts))
+    waived = [finding for finding in verdict.findings if accepting_id(finding, ids)]
+    others = tuple(finding for finding in verdict.findings if not accepting_id(finding, ids))
+    doubts = tuple(doubt for finding in waived for doubt in finding.doubts)
+    verdict = replace(verdict, findings=others) + Verdict(undecided=doubts)
     if waived and verdict.word == "passed":
-        detail = (waived[0].statement or waived[0].sentence).partition("\n")[0]
-        return Claim(outcome.check, outcome.subject).waived(f"--accept {failure_id(waived[0])}", detail)
+        waiver = f"--accept {accepting_id(waived[0], ids)}"
+        return Claim(outcome.check, outcome.subject).waived(waiver, _first_line(waived[0]))
     return outcome.with_verdict(verdict)
+
+
+def _first_line(finding: Finding) -> str:
+    return (finding.statement or finding.sentence).partition("\n")[0]

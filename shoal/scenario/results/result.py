@@ -150,6 +150,8 @@ class AcceptedFailure(msgspec.Struct, frozen=True, kw_only=True):
     ends_the_run: bool
     """Whether it has left no working system whose data could be judged."""
     follows_first_start: bool = False
+    exact_id: str = ""
+    """The failure's own id. ``id`` is the one that the user has given, which can cover several."""
 
 
 class Detour(msgspec.Struct, frozen=True, kw_only=True):

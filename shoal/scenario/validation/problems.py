@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 from typing import TypeAlias
 
 from shoal.node.errors import NodeError
+from shoal.scenario.results import failure_ids
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import ScenarioChaos
 from shoal.scenario.schema.containers import ContainerOrServiceSpec
@@ -68,7 +69,7 @@ def acceptance_problems(scenario: Scenario) -> Iterator[Problem]:
     for number, text in enumerate(scenario.accept):
         if scenario.finding is not None:
             yield ("accept", number), "a saved finding checks one failure, so it can accept none"
-        elif not re.fullmatch(r"[a-z-]+:[a-z0-9-]+:[0-9a-f]{8}", text):
+        elif not failure_ids.ID.fullmatch(text):
             yield ("accept", number), f'"{text}" is no id of a failure: copy one from the output'
 
 

@@ -9,6 +9,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from msgspec.structs import replace
 
 from shoal.judge import Finding, Operation, Outcome, Verdict
+from shoal.judge.bugs.separation import BugSeparation
+from shoal.judge.bugs.terms import INVENTED
+from shoal.judge.by_model.databases import level_forbids_anomaly
 from shoal.judge.by_model.final_reads import LOSSES, count_repeated_values
 from shoal.judge.by_model.table import judge
 from shoal.judge.by_model.terms import FinalState, JudgeOptions, MissingWrites, ModelVerdict
@@ -29,26 +32,31 @@ from shoal.scenario.workload.checkups import time_of_loss
 from shoal.scenario.workload.recording import WorkloadRecording
 
 
-def judge_workload(recording: WorkloadRecording) -> WorkloadResult:
-    """Judge the recorded history of a workload, and return its verdict with the figures for the report."""
+def judge_workload(recording: WorkloadRecording, *, finds_all_bugs: bool = False) -> WorkloadResult:
+    """Judge the recorded history of a workload, and return its verdict with the figures for the report.
+
+    With ``finds_all_bugs``, the history is judged again without each bug, as accepting a finding requires.
+    """
     spec, basis = recording.spec, _collect_verdict_inputs(recording)
     confirmed = len(confirmed_writes(recording.operations))
     history, terms, ending = build_judge_inputs(spec.model, recording.operations, basis)
     judged = judge(spec.model, history, terms, ending)
-    findings = [_as_scenario_finding(finding, recording.name, judged) for finding in judged.headlines]
+    findings = [_as_scenario_finding(finding, recording.name, judged, terms) for finding in judged.headlines]
+    if findings:
+        separation = BugSeparation(spec.model, history, judged, terms, ending)
+        findings = _with_bugs_apart(findings, separation, recording, finds_all=finds_all_bugs)
     basis = replace(basis, unwritten_values=_unreported_values(recording, history, judged))
-    unwritten = [value.to_finding() for value in basis.unwritten_values]
-    findings += (
-        dataclasses.replace(finding, kind="traffic", subject=recording.name, judged_as=finding.kind)
-        for finding in unwritten
-    )
+    findings += (_as_finding(value, recording.name) for value in basis.unwritten_values)
     findings += (_with_start_of_outage(finding, recording) for finding in recording.recovery.findings)
     undecided = list(_undecided_reasons(recording, confirmed))
     if ending is not None or not undecided:  # else the judge only repeats that the history is too short
         undecided += judged.verdict.undecided
     undecided += recording.recovery.undecided
-    if not findings and not undecided:
-        undecided = recording.model.insufficient_coverage_reasons(recording.operations)
+    too_little = [] if undecided else recording.model.insufficient_coverage_reasons(recording.operations)
+    findings = [
+        finding.with_doubts(*(f"{recording.name}: {why}" for why in too_little)) for finding in findings
+    ]
+    undecided += [] if findings else too_little
 
     operations = tuple(_operations_for_report(recording, judged.lost))
     if lost := [operation for operation in operations if operation.is_lost]:  # a loss is the first headline
@@ -74,7 +82,7 @@ def judge_workload(recording: WorkloadRecording) -> WorkloadResult:
         notes=tuple(notes),
         basis=basis,
     )
-    return _with_anomalies_as_cause(with_isolation_anomalies(result, judged.isolation, terms.isolation))
+    return with_isolation_anomalies(result, judged.isolation, terms.isolation)
 
 
 def _unreported_values(
@@ -95,14 +103,25 @@ def _unreported_values(
     return tuple(first.values())
 
 
-def _with_anomalies_as_cause(result: WorkloadResult) -> WorkloadResult:
-    """Make the forbidden anomalies part of the findings' ids, so that accepting some hides no others."""
-    names = " ".join(sorted({anomaly.name for anomaly in result.anomalies if anomaly.is_forbidden}))
-    findings = tuple(
-        dataclasses.replace(finding, cause=names) if finding.judged_as == "anomaly" else finding
-        for finding in result.verdict.findings
-    )
-    return replace(result, verdict=dataclasses.replace(result.verdict, findings=findings))
+def _as_finding(value: UnwrittenValue, name: str) -> Finding:
+    """Return the finding about a value that nobody wrote. A number is named as the judge would name it."""
+    finding, names = value.to_finding(), (INVENTED,) if value.is_number else ()
+    return dataclasses.replace(finding, kind="traffic", subject=name, judged_as=finding.kind, names=names)
+
+
+def _with_bugs_apart(
+    findings: list[Finding], separation: BugSeparation, recording: WorkloadRecording, *, finds_all: bool
+) -> list[Finding]:
+    """Return the findings with their names and doubts, followed by the bugs that they hide."""
+    findings, hidden = separation.name(findings, finds_all=finds_all)
+    writes = {(write.client, write.began): write for write in confirmed_writes(recording.operations)}
+    for finding in hidden:
+        lost = [writes.get((operation.client, operation.begin)) for operation in finding.operations]
+        is_loss = finding.judged_as == "lost write" and all(lost)
+        harm = time_of_loss(recording, [*filter(None, lost)], finding.at) if is_loss else None
+        findings.append(dataclasses.replace(finding, kind="traffic", subject=recording.name, harm=harm))
+    doubts = tuple(f"{recording.name}: {reason}" for reason in separation.doubts)
+    return [finding.with_doubts(*doubts) for finding in findings]
 
 
 def _summary_sentence(
@@ -156,12 +175,17 @@ def build_judge_inputs(
     )
 
 
-def _as_scenario_finding(finding: Finding, name: str, judged: ModelVerdict) -> Finding:
+def _as_scenario_finding(finding: Finding, name: str, judged: ModelVerdict, terms: JudgeOptions) -> Finding:
     """Convert a finding of the judge into a scenario's finding about the workload ``name``."""
     if finding.kind == "replicas differ":
         return dataclasses.replace(finding, subject=name)
-    # One finding stands for all wrong answers, so accepting it must not hide an answer of another kind.
-    kinds = {other.kind for other in judged.verdict.findings} - {other.kind for other in judged.headlines}
+    # A broad id stands for all wrong answers, so it depends on all their kinds.
+    kinds = {str(other.kind) for other in judged.verdict.findings} - {
+        other.kind for other in judged.headlines
+    }
+    if finding.kind == "anomaly" and judged.isolation:
+        shown = {anomaly.name for anomaly in judged.isolation.shown(*terms.isolation)}
+        kinds = {name for name in shown if level_forbids_anomaly(terms.isolation[0], name)}
     cause = " ".join(sorted(kinds))
     return dataclasses.replace(finding, kind="traffic", subject=name, judged_as=finding.kind, cause=cause)
 

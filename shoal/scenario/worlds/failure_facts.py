@@ -6,7 +6,7 @@ import signal
 from dataclasses import dataclass, replace
 from http import HTTPStatus
 
-from shoal.judge.verdict import Finding, ScenarioKind
+from shoal.judge.verdict import BugName, Finding, ScenarioKind
 from shoal.node.errors import InvalidParameter
 
 CERTAIN_EXIT_CODES = (126, 127, 128 + signal.SIGABRT, 128 + signal.SIGSEGV)
@@ -24,6 +24,8 @@ class FailureFacts:
     cause: str = ""
     is_certain: bool = False
     is_unknown: bool = False
+    names: tuple[BugName, ...] = ()
+    doubts: tuple[str, ...] = ()
 
     @classmethod
     def of_error(cls, error: BaseException) -> FailureFacts:
@@ -33,7 +35,7 @@ class FailureFacts:
     @classmethod
     def of_finding(cls, finding: Finding) -> FailureFacts:
         """Return the facts that a finding has."""
-        return cls(finding.cause, finding.is_certain, finding.is_unknown)
+        return cls(finding.cause, finding.is_certain, finding.is_unknown, finding.names, finding.doubts)
 
     def during(self, action: str) -> FailureFacts:
         """Return the facts with a cause that also names the action that has failed."""
@@ -49,6 +51,8 @@ class FailureFacts:
             cause=self.cause,
             is_certain=self.is_certain,
             is_unknown=self.is_unknown,
+            names=self.names,
+            doubts=self.doubts,
         )
 
 
