@@ -81,12 +81,11 @@ class AcceptanceTally:
         self._detours += result.detour is not None
 
     def summary_lines(self) -> Iterator[str]:
-        """Yield a line for each accepted id, and one for each bug that a broad id has covered."""
+        """Yield a line for each accepted id, and one for each of its bugs if it covers several."""
         for accepted in self.ids:
             if times := self._times[accepted]:
                 yield f"Accepted {counted(times, 'time')}: {accepted}, {self._first_text(accepted)}"
-                covered = self._covered[accepted]
-                if "@" not in accepted and [*covered] != [accepted]:
+                if len(covered := self._covered[accepted]) > 1:
                     yield from (f"  It covers {exact}, {text}" for exact, text in covered.items())
             else:
                 yield f"Accepted, but not seen: {accepted}"

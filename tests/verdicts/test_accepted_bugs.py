@@ -133,6 +133,12 @@ def test_broad_id_accepts_what_it_did_and_lists_each_bug():
     assert not judged("workload", "register", history("w1 w2 r1 r2 r9 R2"), [broad_id(finding)]).passed
 
 
+def test_broad_id_covers_each_loss_that_the_judge_has_counted_in_it():
+    calls = history("e1 e2 e3 e4 e5 d1 d3 d5 d")
+    (finding,) = judged("printed", "queue", calls).verdict.findings
+    assert judged("printed", "queue", calls, [broad_id(finding)]).passed
+
+
 def test_search_groups_one_bug_once_whatever_follows_it():
     texts = ("w1 w2 r1 r2 R2", "w1 w2 r1 w3 r3 R3", "w1 w2 r2 r w3 R3")
     first, again, wipe = (judged("workload", "register", history(text)).verdict.findings[0] for text in texts)

@@ -11,6 +11,6 @@ values.py       finds values that were never written, were refused, or came twic
 registers.py    tells stale reads of a register from lost writes
 counters.py     does the same for a counter
 lists.py        does the same for sets, logs and transactions on lists
-queues.py       finds lost, hidden and overtaken items
+queues.py       finds lost, hidden and reordered items
 remaining.py    names the judge's findings that no detector explains
 """

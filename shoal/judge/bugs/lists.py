@@ -187,7 +187,7 @@ def _stale_reads(collection: _Collection, lost: set[Any]) -> Iterator[Occurrence
             yield wrong_answers(names, read)
 
 
-def find_overtaken_appends(evidence: Evidence) -> Detection:
+def find_reordered_appends(evidence: Evidence) -> Detection:
     """Find the values of a log that stand behind one which was sent after their confirmation."""
     ends: dict[int, float] = {}
     for operations in terms.split_by_key(evidence.history):
@@ -203,6 +203,6 @@ def find_overtaken_appends(evidence: Evidence) -> Detection:
 
 
 def with_later_ends(history: Operations, ends: dict[int, float]) -> Detection:
-    """Report overtaken writes, and let each last long enough. ``ends`` has the new ends, by id()."""
-    found = [wrong_answers([terms.OVERTAKEN], write) for write in history if id(write) in ends]
+    """Report reordered writes, and let each last long enough. ``ends`` has the new ends, by id()."""
+    found = [wrong_answers([terms.REORDERED], write) for write in history if id(write) in ends]
     return found, [replace(write, end=ends[id(write)]) if id(write) in ends else write for write in history]

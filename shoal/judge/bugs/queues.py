@@ -1,4 +1,4 @@
-"""Finds the items of a queue that are invented, doubled, lost, hidden or overtaken."""
+"""Finds the items of a queue that are invented, doubled, lost, hidden or reordered."""
 
 from __future__ import annotations
 
@@ -85,13 +85,13 @@ def find_lost_items(evidence: Evidence) -> Detection:
     return found, [call for call in evidence.history if id(call) not in lost]
 
 
-def find_overtaken_items(evidence: Evidence) -> Detection:
+def find_reordered_items(evidence: Evidence) -> Detection:
     """Find the items that came out after one which was enqueued later."""
     ends: dict[int, float] = {}
     for operations in terms.split_by_key(evidence.history):
         taken = _Queue(operations).taken
-        overtaken_at = terms.greatest_before((taker.end, item.begin) for item, taker in taken)
-        ends |= {id(item): end for item, taker in taken if item.end < (end := overtaken_at(taker.begin))}
+        passed_at = terms.greatest_before((taker.end, item.begin) for item, taker in taken)
+        ends |= {id(item): end for item, taker in taken if item.end < (end := passed_at(taker.begin))}
     return with_later_ends(evidence.history, ends)
 
 

@@ -22,9 +22,9 @@ DETECTORS: dict[str, tuple[Detector, ...]] = {
     "cas-register": _REGISTER,
     "counter": (counters.find_wrong_sums,),
     "set": _LIST,
-    "log": (values.find_wrong_list_values, lists.find_overtaken_appends, lists.find_lost_values),
+    "log": (values.find_wrong_list_values, lists.find_reordered_appends, lists.find_lost_values),
     "list-append": _LIST,
-    "queue": (*_QUEUE, queues.find_overtaken_items, queues.find_hidden_items),
+    "queue": (*_QUEUE, queues.find_reordered_items, queues.find_hidden_items),
     "total-queue": _QUEUE,
 }
 """The order matters: a lost write also makes reads look stale, and a stale read may hold a wrong value."""

@@ -30,7 +30,7 @@ COUNTED_TWICE = BugName("doubled write", "some")
 JUMPED = BugName("doubled write", "many")
 DEQUEUED_TWICE = BugName("item dequeued twice", "again")
 HIDDEN_ITEM = BugName("lost item", "empty-answer")
-OVERTAKEN = BugName("wrong order", "overtaken")
+REORDERED = BugName("wrong order", "reordered")
 MEANINGS = {
     STALE: "that was out of date",
     STALE_EMPTY: "data were there before and after",
@@ -47,7 +47,7 @@ MEANINGS = {
     JUMPED: "that is far more than was added",
     DEQUEUED_TWICE: "it had been dequeued before",
     HIDDEN_ITEM: "an item was waiting",
-    OVERTAKEN: "a later write came first",
+    REORDERED: "a later write came first",
 }
 NEIGHBOURS_MAX = 200
 """How many operations near a wrong answer are compared with it, so that long histories take linear time."""

@@ -12,7 +12,7 @@ from dataclasses import replace
 from msgspec import structs
 
 from shoal.judge.bugs.terms import SOME_LOST
-from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
+from shoal.judge.verdict import BugName, DiscountedFinding, Finding, Verdict, discount, discount_findings
 from shoal.scenario.results.causes import harm_of
 from shoal.scenario.results.failure_ids import accepting_id, failure_id
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
@@ -57,20 +57,23 @@ def with_accepted_failures(result: Result, ids: Collection[str]) -> Result:
 def _with_each_bug_once(outcome: CheckOutcome, ids: Collection[str]) -> CheckOutcome:
     """Keep one finding of each bug in a history. Only now are the ids known, as they depend on the faults."""
     first: dict[object, Finding] = {}
-    for number, finding in enumerate(_with_broad_id_of_first_loss(outcome.verdict.findings)):
+    for number, finding in enumerate(_with_broad_ids(outcome.verdict.findings)):
         bug = failure_id(finding), accepting_id(finding, ids)
         first.setdefault(bug if finding.judged_as else number, finding)
     return structs.replace(outcome, verdict=replace(outcome.verdict, findings=tuple(first.values())))
 
 
-def _with_broad_id_of_first_loss(findings: Sequence[Finding]) -> Iterator[Finding]:
-    """Let the broad id of a history's first loss cover the later ones, whatever the fault, as in 0.7.0."""
+def _with_broad_ids(findings: Sequence[Finding]) -> Iterator[Finding]:
+    """Let a broad id cover what it did in 0.7.0: all of its bug, and later losses after any fault."""
     fault = next((finding.symptom for finding in findings if finding.judged_as == SOME_LOST.kind), "")
     for finding in findings:
-        names = (
+        names = [
             replace(name, symptom=fault) if name.kind == SOME_LOST.kind and not name.place else name
             for name in finding.names
-        )
+        ]
+        if finding.judged_as and names:
+            first = next(other for other in findings if other.names[:1] == finding.names[:1])
+            names.append(BugName(first.judged_as or first.kind, "", first.cause, first.symptom))
         yield replace(finding, names=tuple(names))
 
 
