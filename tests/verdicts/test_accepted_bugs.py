@@ -210,7 +210,14 @@ def test_anomalies_share_an_id_only_if_one_guarantee_is_missing():
     )
 
 
-def test_workload_names_only_the_anomalies_that_its_level_forbids():
+def test_anomaly_that_the_level_allows_is_no_further_bug():
+    dirty = [("append", 4, 5), ("append", 4, 6)], [("r", 4, [5])], [("r", 4, [5, 6])], [("append", 1, 1)]
+    stale, fresh = (Call(0, "txn", None, [("r", 1, None)], [("r", 1, seen)], 2, 3) for seen in ([], [1]))
+    calls = [*transactions(*dirty), stale, replace(fresh, client=1)]
+    assert outcome("list-append", transactions(*dirty), calls, "printed") == "passed"
+
+
+def test_workload_names_its_anomalies():
     update = [("r", 3, ()), ("append", 3, 3)], [("r", 3, ()), ("append", 3, 4)]
     calls = [
         replace(call, argument=(*call.argument,), result=(*call.result,)) for call in transactions(*update)
@@ -255,6 +262,8 @@ def test_stale_read_excuses_no_cas_on_an_overwritten_value():
     calls = calls_of(*writes, (0, "cas", (1, 3), True), (0, "read", None, 3))
     assert outcome("cas-register", "w1 w2 r1 r2", calls, "printed") == "cas-on-older"
     assert outcome("cas-register", calls, calls, "printed") == "passed"
+    unwritten = calls_of(*writes, (0, "cas", (9, 3), True))
+    assert outcome("cas-register", calls, unwritten, "printed") == "cas"
 
 
 def test_stale_set_excuses_no_removed_element():
