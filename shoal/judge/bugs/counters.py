@@ -143,15 +143,16 @@ def _name_changes(periods: Sequence[_Period], first: Operation) -> Iterator[Occu
         is_big = size > terms.longest_by_chance(small if rise >= 0 else [1] * len(small))
         is_stuck = rise >= 0 and new.readings[0].read.result == last
         had = before.read.result if before else 0
+        lacks_all = before is None or new.low <= before.high - had
         if new.low > old.high:
             names = [terms.JUMPED if is_big else terms.COUNTED_TWICE]
         elif has_stopped and is_stuck:
             names = [terms.IGNORED]
-        elif before and had > 1 and new.low <= before.high - had:  # it lacks all that the read before had
+        elif lacks_all and had > 1 and (rise < 0 or is_big):
             names = [terms.EMPTIED]
         else:
             names = [terms.ROLLED_BACK if is_big else terms.SOME_LOST]
-            names += [terms.EMPTIED] * (had <= 1)
+            names += [terms.EMPTIED] * lacks_all
         names += [terms.IGNORED] * (is_stuck and new.high < old.low)
         since = old.readings[0].read if old is not periods[0] else first
         yield wrong_answers(names, *(reading.read for reading in new.readings), since=since)

@@ -53,7 +53,9 @@ def find_old_register_values(evidence: Evidence) -> Detection:
     rows: dict[Hashable, list[_OldRead]] = {}
     for read in old:
         if read.read.function == "cas":
-            found.append(wrong_answers([terms.STALE_CAS, terms.ROLLED_BACK], read.read))
+            # If only reads show the order of the writes, one of those may have been stale instead.
+            names = [terms.STALE_CAS, terms.ROLLED_BACK] + [terms.STALE] * (not read.newer)
+            found.append(wrong_answers(names, read.read))
         elif not read.has_recovered:
             # A wipe of many keys can show in one read of each.
             rows.setdefault(read.version if read.read.result is not None else None, []).append(read)

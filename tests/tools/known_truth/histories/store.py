@@ -136,6 +136,8 @@ class Store:
             self._read(key, name)
             if bug.then != "anything":
                 self._read(key) if bug.then == "read" else self._write(key)
+            if self.model == "counter" and evidence > 2:  # else the next loss could explain a low read
+                self._read(key)
             return
         for _ in range(evidence + 1 if self.is_frozen else evidence):
             if self.is_frozen:
