@@ -1,4 +1,4 @@
-"""`make explore VERDICTS=2000 OF=projects`: python -m tests.tools.known_truth.projects SEEDS [--pairs] [--jobs N]"""
+"""`make explore VERDICTS=2000 OF=projects`; with `ARGS=--pairs`, it checks `--accept`."""
 
 import argparse
 import multiprocessing
