@@ -344,7 +344,7 @@ class Period:
     """The calls of that time, and of some minutes before it."""
     until: float
     is_over: bool
-    """Whether Shoal has given up that start's containers and data."""
+    """Whether Shoal has given up that start's containers and data, with no other experiment in between."""
 
 
 @dataclass

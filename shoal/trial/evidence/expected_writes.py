@@ -99,7 +99,10 @@ class WriteCounter:
         owed = sum(accepted.count(expected.trigger) * expected.least for expected in alike)
         if not owed:
             return True
-        made = [call for call in calls if self.site_of(call) == write.site or self._stands_in(call, write)]
+        to_callee = (call for call in calls if call.callee == write.example.callee)
+        made = [
+            call for call in to_callee if self.site_of(call) == write.site or self._stands_in(call, write)
+        ]
         arrived = [call for call in made if call.began >= runs[0].began and _may_have_arrived(call, faults)]
         if all(expected.is_unique for expected in alike):  # a job that is done again pays for no other job
             old = {call.request_digest for call in made if call.began < runs[0].began}

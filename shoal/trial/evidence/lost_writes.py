@@ -81,7 +81,7 @@ def attempts_to_fail(faulted: FaultedRun, site: CallSite) -> int:
     """
     hits = faulted.run.hits_of(faulted.fault)
     requests = [site.request_behind(hit, faulted.run.tree) for hit in hits]
-    if not (site.is_write or site.serves_write) or requests[0] is None:
+    if requests[0] is None:
         return 0
     own = [hit for hit, request in zip(hits, requests, strict=True) if request is requests[0]]
     if requests[0].outcome == "ok":

@@ -140,3 +140,8 @@ class Judgement:
     questions: list[OpenQuestion] = field(default_factory=list)
     is_skipped: bool = False
     """Whether the experiment has shown nothing, so that it gets no row."""
+
+    @property
+    def findings(self) -> list[TryFinding]:
+        """The findings that the experiment has confirmed."""
+        return [confirmed.finding for confirmed in self.confirmed]

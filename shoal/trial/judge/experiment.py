@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from shoal.trial import records
 from shoal.trial.evidence.runs import UserTestsResult, describe_failure
-from shoal.trial.findings import NotTested, TryFinding
+from shoal.trial.findings import NotTested
 from shoal.trial.judge import breakage, connections, jobs, programs, repetitions, writes
 from shoal.trial.judge.causes import confirm_causes
 from shoal.trial.judge.conclusions import (
@@ -44,19 +44,12 @@ def judge_experiment(case: Case) -> Judgement:
     return judgement
 
 
-def causes_of(judgement: Judgement, case: Case) -> list[TryFinding]:
-    """Return the findings that an experiment has shown, or has set off again."""
-    known = (found for seen in case.record.all_of(records.KnownCause) for found in seen.findings)
-    return [*(confirmed.finding for confirmed in judgement.confirmed), *known]
-
-
 def _enforce_explanations(judgement: Judgement, case: Case) -> None:
     """Keep an experiment from passing with harm that no finding explains. This rule comes last."""
     harms = list(find_harm(case))
     for confirmed in confirm_causes(harms, case):
         _add_conclusion(judgement, confirmed, case)
-    causes = causes_of(judgement, case)
-    unexplained = [harm for harm in harms if not is_explained(harm, causes, case)]
+    unexplained = [harm for harm in harms if not is_explained(harm, judgement.findings, case)]
     remarks = [*(undecided.reason for undecided in judgement.undecided), *judgement.row.reasons]
     for question in open_questions(unexplained, remarks, case):
         if not question.doubt:

@@ -11,9 +11,9 @@ from shoal.trial.findings import TryFinding, Unexplained
 from shoal.trial.judge.breakage import describe_breakage, is_leftover, symptom_of
 from shoal.trial.judge.conclusions import Case, OpenQuestion
 from shoal.trial.judge.harm import Harm
-from shoal.trial.judge.ids import BACKGROUND, UNEXPLAINED, broad_id, finding_id, place_of
+from shoal.trial.judge.ids import BACKGROUND, UNEXPLAINED, broad_id, finding_id, is_covered, place_of
 from shoal.trial.judge.kinds import BROKEN_KINDS
-from shoal.trial.records import Breakage, FailedWithoutFault, Leftovers, UnclearExit
+from shoal.trial.records import Breakage, FailedWithoutFault, KnownCause, Leftovers, UnclearExit
 from shoal.trial.result import TESTS
 
 LEFTOVERS = "The tests fail on what an interrupted run leaves behind. Give them new names in each run."
@@ -24,21 +24,31 @@ _CAUSES = {
     "missing-write": _LOSSES,
     "repeated-write": _REPETITIONS,
     "wrong-result": (*_LOSSES, *_REPETITIONS),
-    "no-recovery": ERROR_KINDS,
+    "no-recovery": tuple(kind for kind in ERROR_KINDS if kind != "crash"),
 }
 """The kinds of finding that can explain each effect."""
 
 
-def is_explained(harm: Harm, own: Sequence[TryFinding], case: Case) -> bool:
-    """Return whether a harm is explained by a finding of its ``own`` experiment, or by a known finding."""
-    kinds = _CAUSES[harm.effect]
-    # A service that stays broken explains missing jobs, but not what a request has made of a failed call.
-    is_of_request = any(call.fault for call in harm.run.calls) and any(site.parent for site in harm.sites)
-    if not is_of_request:
-        kinds = (*kinds, *_OUTAGES)
-    if any(found.kind in kinds for found in own):
+def is_explained(harm: Harm, shown: Sequence[TryFinding], case: Case) -> bool:
+    """Return whether a finding explains a harm. ``shown`` are the findings of the harm's own experiment."""
+    set_off = [found for seen in case.record.all_of(KnownCause) for found in seen.findings]
+    if harm.effect == "no-recovery":  # Shoal has restarted a known culprit, and that has not helped
+        set_off = [found for found in set_off if found.kind not in BROKEN_KINDS]
+    own = (*shown, *set_off)
+    if any(found.kind in _CAUSES[harm.effect] or _is_outage_behind(harm, found, case) for found in own):
         return True
     return any(_names_place(harm, case, found) for found in case.known.values())
+
+
+def _is_outage_behind(harm: Harm, found: TryFinding, case: Case) -> bool:
+    """Return whether a broken service explains missing work. It explains no claim of a request."""
+    if harm.effect == "no-recovery" or found.kind not in _OUTAGES:
+        return False
+    if any(call.fault for call in harm.run.calls) and any(site.parent for site in harm.sites):
+        return False
+    if not (harm.missing and is_covered(found.id, case.options.accepted)):
+        return True
+    return any(found.service in write.site.link for write in harm.missing)
 
 
 def open_questions(harms: Sequence[Harm], remarks: Sequence[str], case: Case) -> Iterator[OpenQuestion]:

@@ -51,7 +51,8 @@ def _attempts_at_one_place(trial: Trial, faulted: FaultedRun) -> int:
     if not trial.site.is_write and any(retry.first.began < first.began for retry in repetitions):
         return 1  # the caller starts again, and only a second attempt that succeeds shows the harm of that
     own = list(itertools.takewhile(lambda hit: hit.request_digest == first.request_digest, hits))
-    sites = {trial.usual.site_at(hit, run.tree) for hit in hits}
+    distinct = {(hit.request_digest, run.tree.parent_of(hit)): hit for hit in hits}
+    sites = {trial.usual.site_at(hit, run.tree) for hit in distinct.values()}
     return len(own) if len(sites) > 1 and not has_met_error(run, trial.usual) else 0
 
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from shoal.trial.judge.causes import REDELIVERY_OUTAGES, needs_second_try, suspected_finding, wait_limit_s
-from shoal.trial.judge.experiment import causes_of, judge_experiment
+from shoal.trial.judge.experiment import judge_experiment
 from shoal.trial.judge.harm import Harm, find_harm, has_backlog
 from shoal.trial.judge.unexplained import is_explained
 from shoal.trial.procedures.recovery import leave_wrong_data
 from shoal.trial.procedures.trial import HANG_S, Trial, confirming
-from shoal.trial.records import BrokenOff, SecondTry
+from shoal.trial.records import BrokenOff, KnownCause, SecondTry
 
 NOTICE_S = 10.0
 POLL_S, POLL_S_MAX = 0.1, 4.0
@@ -32,7 +32,8 @@ async def examine_harm(trial: Trial) -> None:
 
 
 def _has_finding(trial: Trial) -> bool:
-    return any(found.severity == "error" for found in causes_of(judge_experiment(trial.case), trial.case))
+    set_off = [found for seen in trial.record.all_of(KnownCause) for found in seen.findings]
+    return any(found.severity == "error" for found in (*judge_experiment(trial.case).findings, *set_off))
 
 
 def _unexplained_harm(trial: Trial) -> list[Harm]:
@@ -40,8 +41,8 @@ def _unexplained_harm(trial: Trial) -> list[Harm]:
     case = trial.case
     if not (harms := list(find_harm(case))):
         return []
-    causes = causes_of(judge_experiment(case), case)
-    return [harm for harm in harms if not is_explained(harm, causes, case)]
+    shown = judge_experiment(case).findings
+    return [harm for harm in harms if not is_explained(harm, shown, case)]
 
 
 async def _wait_for_missing_writes(trial: Trial) -> None:

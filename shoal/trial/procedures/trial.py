@@ -168,6 +168,7 @@ class Trial:
 
     def update_periods(self) -> None:
         """Put into the record all runs and calls that have followed the experiment's runs until now."""
+        is_latest = self.copy.latest_record is self.record
         for stage, own in self._runs_by_stage.items():
             is_current, earlier = stage is self.stage, self._periods.get(stage)
             if earlier is not None and earlier.is_over and not is_current:
@@ -180,7 +181,7 @@ class Trial:
                 own_runs=[runs[run.began] for run in own],
                 calls=stage.calls.calls_between(own[0].began - EARLIER_JOBS_S),
                 until=stage.now() if is_current else max(earlier.until if earlier else 0.0, own[-1].ended),
-                is_over=not is_current or self.copy.condition == "spoiled",
+                is_over=is_latest and (not is_current or self.copy.condition == "spoiled"),
             )
         self.record.periods = list(self._periods.values())
 
@@ -200,6 +201,7 @@ class Trial:
     async def begin(self) -> None:
         """Make sure that the project works, before the experiment or before its control."""
         await self.copy.make_ready()
+        self.copy.latest_record = self.record
         self._runs_before, self.faulted = len(self.record.runs), None
         self.began = self.healed = self.listening = self.stage.now()
 

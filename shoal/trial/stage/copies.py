@@ -126,6 +126,8 @@ class ProjectCopy:
     """Earlier exits belong to the start of the project, or are in the record of an experiment."""
     held_up_s: float = 0.0
     """For how long in all its tests have waited for other copies."""
+    latest_record: ExperimentRecord | None = None
+    """The record of the experiment that has begun last. Earlier experiments may still hold a reply."""
     passes: int = 0
     """How often its tests have passed."""
     condition: Literal["works", "unknown", "spoiled"] = "works"
