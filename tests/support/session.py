@@ -47,6 +47,8 @@ small buffer for the ICMP of all namespaces, and packets stuck in anybody's slow
 
 NEEDS_ROOT = "run it as root"
 """An ordinary user skips such a test, whatever SHOAL_NO_SKIPS says."""
+NEEDS_USER = "run it as an ordinary user"
+"""Root skips such a test in the same way. CI runs `make test` without root."""
 
 LEFT_BEHIND = pytest.StashKey[dict[int, str]]()
 WARM_COMMAND = pytest.StashKey[contextlib.ExitStack]()
@@ -228,7 +230,7 @@ def _refuse_skip(
     if not report.skipped or expected_to_fail or rule not in ("1", "readme"):
         return
     reason = str(report.longrepr[2] if isinstance(report.longrepr, tuple) else report.longrepr)
-    if MACHINE_FAULT in reason or (NEEDS_ROOT in reason and os.geteuid()):
+    if MACHINE_FAULT in reason or (NEEDS_ROOT if os.geteuid() else NEEDS_USER) in reason:
         return
     if rule == "readme" and not has_real_containers and _asks_for_more_than_readme(reason):
         return

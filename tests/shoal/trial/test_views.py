@@ -21,6 +21,7 @@ from shoal.trial.live.folder_copy import CannotCopy, copy_folder
 from shoal.trial.live.views import Views
 from shoal.trial.stage.junit_files import JUnitFiles
 from tests.shoal.trial import file_steps
+from tests.support.session import NEEDS_USER
 from tests.support.waiting import TIMEOUT_S
 
 TESTS = """
@@ -86,7 +87,7 @@ def test_sockets_and_fifos_lead_nowhere_and_shoals_own_folder_is_empty(folder, m
     assert (Path("fifo").is_fifo(), os.listdir("clusters")) == (True, [])
 
 
-@pytest.mark.skipif(os.geteuid() == 0, reason="root can read everything")
+@pytest.mark.skipif(os.geteuid() == 0, reason=f"root can read everything: {NEEDS_USER}")
 def test_what_she_cannot_read_is_unreadable_in_the_copy_too(folder):
     (folder / "pgdata").mkdir(0)
     (folder / "key").touch(0)
