@@ -346,6 +346,10 @@ class Period:
     is_over: bool
     """Whether Shoal has given up that start's containers and data, with no other experiment in between."""
 
+    def calls_before(self, run: UserTestsResult) -> list[Call]:
+        """Return the calls that began before a run."""
+        return [call for call in self.calls if call.began < run.began]
+
 
 @dataclass
 class ExperimentRecord:

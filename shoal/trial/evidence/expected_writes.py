@@ -78,9 +78,9 @@ class WriteCounter:
             if run.requests[-1].began >= request.began + write.delay_s
         ]
 
-    def overdue(self, run: UserTestsResult, faults: Faults) -> list[ExpectedWrite]:
+    def overdue(self, run: UserTestsResult, earlier: Sequence[Call], faults: Faults) -> list[ExpectedWrite]:
         """Return the awaited writes that were not done before the last request of a run."""
-        (writes,) = self._writes_by_trigger([run], run.calls)
+        writes = self._writes_of_run(run, earlier)
         return [
             write
             for write in self.awaited(run)
@@ -112,9 +112,9 @@ class WriteCounter:
         largest = max(site.size for site in self._sites if site.kind == write.site.kind)
         return len(arrived) >= owed or any(call.request_size > BATCH_FACTOR * largest for call in arrived)
 
-    def repetitions(self, run: UserTestsResult, faults: Faults) -> Iterator[Retry]:
+    def repetitions(self, run: UserTestsResult, earlier: Sequence[Call], faults: Faults) -> Iterator[Retry]:
         """Yield two calls of each write that has arrived more often than without a fault."""
-        (writes,) = self._writes_by_trigger([run], run.calls)
+        writes = self._writes_of_run(run, earlier)
         for expected in self.expected:
             calls = writes[expected.trigger, expected.site]
             arrived = [call for call in calls if _may_have_arrived(call, faults)]
@@ -155,6 +155,18 @@ class WriteCounter:
                 numbers[key := self._usual.key_of(request)] += 1
                 triggers[Trigger(*key, numbers[key])] = request
         return triggers
+
+    def _writes_of_run(
+        self, run: UserTestsResult, earlier: Sequence[Call]
+    ) -> defaultdict[tuple[Trigger, CallSite], list[Call]]:
+        """Return the writes of each trigger of a run, without repetitions of ``earlier`` calls."""
+        (writes,) = self._writes_by_trigger([run], run.calls)
+        old = {call.request_digest for call in earlier if call.may_write}
+        for expected in self.expected:
+            if expected.is_unique:
+                key = expected.trigger, expected.site
+                writes[key] = [call for call in writes[key] if call.request_digest not in old]
+        return writes
 
     def _writes_by_trigger(
         self, runs: Sequence[UserTestsResult], calls: Sequence[Call]

@@ -87,7 +87,7 @@ def _harm_of_run(run: UserTestsResult, period: records.Period, case: Case) -> Ha
     if overdue or run.was_paused or _has_other_work_stalled(run, case):
         return None
     is_only_slow = _is_only_slow(run, case)
-    for repeated in writes.repetitions(run, faults):
+    for repeated in writes.repetitions(run, period.calls_before(run), faults):
         # For a write that the fault has hit, a control shows whether the tests object to more than the delay.
         if has_definite_answer(repeated, run, usual) and not (is_only_slow and repeated.first.fault):
             sites = _suspected_sites(run, case, usual.site_at(repeated.first, run.tree))
@@ -102,8 +102,8 @@ def _overdue_writes(run: UserTestsResult, period: records.Period, case: Case) ->
     """Return the writes that were not done in time. Those of an earlier run's jobs must not pass for them."""
     writes, faults = case.baseline.writes, case.record.faults
     earlier_runs = [other for other in period.runs if other.began < run.began]
-    earlier_calls = [call for call in period.calls if call.began < run.began]
-    overdue = writes.overdue(run, faults)
+    earlier_calls = period.calls_before(run)
+    overdue = writes.overdue(run, earlier_calls, faults)
     return [
         write
         for write in writes.awaited(run)

@@ -47,7 +47,7 @@ def _attempts_at_one_place(trial: Trial, faulted: FaultedRun) -> int:
     if not run.problem:
         return 0
     hits = run.hits_of(fault)
-    repetitions = trial.baseline.writes.repetitions(run, trial.record.faults)
+    repetitions = trial.baseline.writes.repetitions(run, (), trial.record.faults)
     if not trial.site.is_write and any(retry.first.began < first.began for retry in repetitions):
         return 1  # the caller starts again, and only a second attempt that succeeds shows the harm of that
     own = list(itertools.takewhile(lambda hit: hit.request_digest == first.request_digest, hits))
