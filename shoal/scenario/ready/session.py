@@ -102,7 +102,9 @@ class Tunnels:
     def close(self) -> None:
         """Close the sockets, once the driver no longer uses them."""
         for tunnel in self._opened:
-            tunnel.close()
+            # `close` would leave the descriptor open for as long as a driver keeps a file of the socket.
+            if (descriptor := tunnel.detach()) >= 0:
+                socket.close(descriptor)
 
 
 class Session(ABC):
