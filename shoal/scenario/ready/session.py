@@ -14,7 +14,7 @@ import threading
 from abc import ABC, abstractmethod
 from base64 import b64decode
 from collections.abc import Callable, Sequence
-from typing import ClassVar, TypeAlias
+from typing import Any, ClassVar, TypeAlias
 
 from shoal.judge.values import short_repr
 from shoal.scenario.docker.stores import Login
@@ -66,6 +66,18 @@ class RoleHidden(AccessDenied):
     """The user may not ask whether the server is a follower."""
 
 
+class _Tunnel(socket.socket):
+    """A socket that remembers its files, because drivers leave them open when a connection breaks."""
+
+    def __init__(self) -> None:
+        super().__init__(socket.AF_UNIX)
+        self.files: list[Any] = []
+
+    def makefile(self, *arguments: Any, **options: Any) -> Any:
+        self.files.append(file := super().makefile(*arguments, **options))
+        return file
+
+
 class Tunnels:
     """Opens the connections of one session from inside its container. Any thread can cut them."""
 
@@ -74,12 +86,12 @@ class Tunnels:
         self.server = spec.to, spec.port or SYSTEMS[spec.system].port
         """The host and the port. An empty host is the container itself."""
         self._lock = threading.Lock()
-        self._opened: list[socket.socket] = []
+        self._opened: list[_Tunnel] = []
         self._is_cut = False
 
     def open(self, server: tuple[str, int] | None = None) -> socket.socket:
         """Return a blocking connection to the workload's server, or to another one. Raises OSError."""
-        tunnel = socket.socket(socket.AF_UNIX)
+        tunnel = _Tunnel()
         with self._lock:
             self._opened = [*(other for other in self._opened if other.fileno() >= 0), tunnel]
         try:
@@ -102,9 +114,10 @@ class Tunnels:
     def close(self) -> None:
         """Close the sockets, once the driver no longer uses them."""
         for tunnel in self._opened:
-            # `close` would leave the descriptor open for as long as a driver keeps a file of the socket.
-            if (descriptor := tunnel.detach()) >= 0:
-                socket.close(descriptor)
+            for file in tunnel.files:
+                with contextlib.suppress(OSError, ValueError):  # it holds bytes that can no longer be sent
+                    file.close()
+            tunnel.close()
 
 
 class Session(ABC):
