@@ -32,6 +32,7 @@ from .routes.service_logs import ServiceLogRoutes
 from .routes.services import ServiceRoutes
 from .routes.shared_files import SecretAndConfigRoutes
 from .routes.system import SystemRoutes
+from .routes.timed_requests import TimedRequestRoutes
 from .routes.transfers import ImageTransferRoutes
 from .routes.tunnels import TunnelRoutes
 from .routes.volumes import VolumeRoutes
@@ -75,6 +76,7 @@ class EngineApiApp:
             ContainerProcessRoutes(backend, clock),
             ExecRoutes(backend),
             TunnelRoutes(backend),
+            TimedRequestRoutes(backend),
             ContainerFileRoutes(backend),
             ImageRoutes(backend, clock),
             ImageTransferRoutes(backend),

@@ -18,9 +18,9 @@ from ..model.container import (
     WaitCondition,
 )
 from ..model.output import DockerAttachOptions, DockerLogsOptions, Output
+from ..networks.running_sandbox import RunningSandbox
 from ..runtime.console import ConsoleReader
 from ..runtime.runtime import ContainerFileSystem
-from ..stack.sandbox import Sandbox
 from .instances import ContainerInstance, ContainerInstanceRegistry
 from .log_drivers import check_log_readable
 from .supervisor import ContainerSupervisor
@@ -74,12 +74,12 @@ class ContainerProcessApi:
             )
         return future
 
-    def running_sandbox_of(self, term: str) -> Sandbox:
+    def running_sandbox_of(self, term: str) -> RunningSandbox:
         """Return the sandbox of a running or paused container. Raises NotFound and Conflict."""
         _, instance = self._instances.find_record_and_instance(term)
         if not instance.is_running or instance.running_sandbox is None:
             raise Conflict(f"container {term} is not running")
-        return instance.running_sandbox.sandbox
+        return instance.running_sandbox
 
     async def find_container_after_restart(self, term: str) -> ContainerRecord:
         """Look up a container by name or id, waiting for any `docker restart` in progress to finish.

@@ -17,6 +17,7 @@ from ..stack.sockets import BOTH
 from ..stack.streams import TcpStream
 from ..tasks import TaskScope
 from .files import FILES_BYTES_MAX, NoSpaceLeftError
+from .http_response import HEAD_BYTES_MAX, BadResponse, ResponseReader
 from .options import UnsupportedUsage, read
 from .process import Process
 from .resolve import address_of
@@ -24,7 +25,6 @@ from .resolve import address_of
 TCP_PORT = 80
 BACKLOG = 511
 CONNECTIONS_MAX = 1_024
-HEAD_BYTES_MAX = 32_768
 REQUEST_S = 60.0
 """The timeout for reading a request and writing its response."""
 LINGER_S = 5.0
@@ -33,8 +33,6 @@ ROOT = "/usr/share/nginx/html"
 _REQUEST = re.compile(r"(GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) ([\x21-\x7e]+) HTTP/1\.[01]")
 DOWNLOAD_S = 900.0
 _URL = re.compile(r"(?:http://)?(\[[0-9a-fA-F:.]+\]|[^/:?#\s]+)(?::(\d{1,5}))?([/?][^#\s]*)?")
-_INTERIM = re.compile(r"HTTP/1\.1 1\d\d")
-_NO_RESPONSE, _CUT_SHORT = "error getting response", "connection closed prematurely"
 
 
 async def nginx(process: Process) -> int:
@@ -160,87 +158,21 @@ async def wget(process: Process) -> int:
                 authority = host if number == 80 else f"{host}:{number}"
                 request = f"GET {path} HTTP/1.0\r\nHost: {authority}\r\nUser-Agent: Wget\r\n\r\n"
                 await stream.write(request.encode())
-                response = _ResponseReader(stream)
+                response = ResponseReader(stream)
                 await response.read_head()
+                if response.status >= 300:
+                    raise BadResponse(f"server returned error: {response.status_line}")
                 await _save_body(process, response, name)
                 return 0
             finally:
                 stream.close()
     except TimeoutError:
         return process.fail("wget: download timed out")
-    except _BadResponse as error:
+    except BadResponse as error:
         return process.fail(f"wget: {error}")
 
 
-class _BadResponse(Exception):
-    """wget received an HTTP error status, or a malformed or incomplete response.
-
-    The exception's text is the message that BusyBox's wget would print.
-    """
-
-
-class _ResponseReader:
-    """Reads an HTTP response from a stream (RFC 9112). Its methods raise _BadResponse and OSError."""
-
-    def __init__(self, stream: TcpStream) -> None:
-        self._stream = stream
-        self._buffer = b""
-        self._is_chunked = False
-        self._left: int | None = None
-        """The bytes left in the body, or in its current chunk. None: all until the server closes."""
-
-    async def _read_line(self, otherwise: str) -> str:
-        while b"\n" not in self._buffer:
-            if len(self._buffer) > HEAD_BYTES_MAX or not (data := await self._stream.read()):
-                raise _BadResponse(otherwise)
-            self._buffer += data
-        line, _, self._buffer = self._buffer.partition(b"\n")
-        return line.decode("latin-1").strip()
-
-    async def read_head(self) -> None:
-        """Read the HTTP status line and headers, and work out how the end of the body will be detected."""
-        lines: list[str] = []
-        size = 0
-        while (line := await self._read_line(_NO_RESPONSE)) or not lines or _INTERIM.match(lines[0]):
-            lines = [*lines, line] if line else []
-            if (size := size + len(line) + 1) > HEAD_BYTES_MAX:
-                raise _BadResponse(_NO_RESPONSE)
-        if not (status := re.fullmatch(r"HTTP/1\.[01] (2\d\d)( .*)?", lines[0])):
-            raise _BadResponse(f"server returned error: {ascii(lines[0])[1:-1]}")
-        headers = {
-            name: value.strip() for name, _, value in (header.lower().partition(":") for header in lines[1:])
-        }
-        if status[1] == "204":
-            self._left = 0
-        elif headers.get("transfer-encoding") == "chunked":
-            self._is_chunked, self._left = True, 0
-        elif (length := headers.get("content-length")) is not None:
-            if not re.fullmatch(r"[0-9]{1,15}", length):
-                raise _BadResponse(f"content-length {ascii(length)[1:-1]} is garbage")
-            self._left = int(length)
-
-    async def read(self) -> bytes:
-        """Return the next piece of the body; empty at its end."""
-        if self._is_chunked and not self._left:
-            line = await self._read_line(_CUT_SHORT) or await self._read_line(
-                _CUT_SHORT
-            )  # a line end follows a chunk
-            if not (size := re.match(r"[0-9a-fA-F]+", line)):
-                raise _BadResponse(f"bad chunk length {line!a}")
-            self._left = int(size[0], 16)
-        if self._left == 0:
-            return b""
-        data = self._buffer or await self._stream.read()
-        piece = data[: self._left]
-        self._buffer = data[len(piece) :]
-        if self._left is not None:
-            if not piece:
-                raise _BadResponse(_CUT_SHORT)
-            self._left -= len(piece)
-        return piece
-
-
-async def _save_body(process: Process, response: _ResponseReader, name: str) -> None:
+async def _save_body(process: Process, response: ResponseReader, name: str) -> None:
     """Write an HTTP response body to the file ``name``, or to stdout if ``name`` is "-".
 
     If the response is truncated, the part that arrived is still written. Raises NoSpaceLeftError.
@@ -255,7 +187,7 @@ async def _save_body(process: Process, response: _ResponseReader, name: str) -> 
         while piece := await response.read():
             if len(kept := kept + piece) > FILES_BYTES_MAX:
                 raise NoSpaceLeftError
-    except _BadResponse:
+    except BadResponse:
         process.userland.files.write(process.path(name), kept)
         raise
     process.userland.files.write(process.path(name), kept)

@@ -18,6 +18,7 @@ from ..interfaces import AbortableConnection, Clock
 from ..model.address import format_ip, parse_ip, parse_mac
 from ..wire.ipv4 import Packet
 from . import streams
+from .client_sockets import ClientSockets, EmulatedClientSockets
 from .inspect import NetworkNamespaceSnapshot, inspect
 from .interface import Interface, Transmit
 from .kernel_peer import RealNamespaceLink
@@ -165,6 +166,10 @@ class Sandbox:
     def name_sockets(self) -> DnsServerSockets:
         """The sockets of the container's name server."""
         return SimulatedDnsServerSockets(self._namespace, self._sockets)
+
+    def client_sockets(self, read_file: Callable[[str], str]) -> ClientSockets:
+        """The sockets of a client in the container. ``read_file`` reads a stub's files in /etc."""
+        return EmulatedClientSockets(self._namespace, self._sockets, read_file)
 
     async def connect_tcp(
         self, address: str, tcp_port: int, source: str = "", source_port: int = 0

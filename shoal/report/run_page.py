@@ -10,7 +10,7 @@ from shoal.judge.verdict import Finding, Verdict
 from shoal.report import messages
 from shoal.report.summary import summary, undecided_reasons
 from shoal.report.system import duplicated_writes, system_report_data
-from shoal.report.traffic_table import HEADS, traffic_table_rows
+from shoal.report.traffic_table import HEADS, describe_missed_rate, traffic_table_rows
 from shoal.scenario.faults.fork import latest_fault_removal_times
 from shoal.scenario.results.outcomes import describe_counts
 from shoal.scenario.results.result import Result
@@ -52,6 +52,7 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
             "traffic": [
                 {
                     "name": traffic.name,
+                    "missed_rate": describe_missed_rate(traffic),
                     "heads": HEADS,
                     "rows": [*traffic_table_rows(traffic, FAULTS_MAX)],
                     "is_cut": len(traffic.faults) > FAULTS_MAX,

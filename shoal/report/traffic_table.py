@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from shoal.scenario.results.traffic_figures import (
+    LATE_S,
     RequestStatistics,
     TrafficResult,
     format_latency,
@@ -49,8 +50,20 @@ def _build_row(fault: str, phase: str, figures: RequestStatistics | None) -> Tra
     return TrafficRow(fault, phase, cells, has_errors=figures.failed > 0)
 
 
+def describe_missed_rate(traffic: TrafficResult) -> str:
+    """Return a sentence if requests were skipped or late; otherwise ""."""
+    rate = traffic.rate
+    counts = (rate.unsent, "not sent"), (rate.late, f"sent over {format_latency(LATE_S)} late")
+    missed = ", and ".join(
+        f"{count:,} {'was' if count == 1 else 'were'} {how}" for count, how in counts if count
+    )
+    return missed and f"the rate was not held: of {rate.due:,} requests, {missed}"
+
+
 def table_lines(traffic: TrafficResult) -> Iterator[str]:
     """Yield the lines of a text table of request counts, error rates and latencies around each fault."""
+    if missed := describe_missed_rate(traffic):
+        yield f"  {missed}"
     yield _format_line("", HEADS)
     for row in traffic_table_rows(traffic, FAULTS_SHOWN):
         if row.fault:

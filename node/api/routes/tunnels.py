@@ -32,7 +32,7 @@ class TunnelRoutes:
         host, port = request.query_value("host"), request.query_int("port")
         if port is None or not 0 < port < 1 << 16:
             raise InvalidParameter("a tunnel needs a port from 1 to 65535")
-        sandbox = self._programs.running_sandbox_of(name)
+        sandbox = self._programs.running_sandbox_of(name).sandbox
         exited = self._programs.wait_for_exit(name, "not-running")
         with contextlib.ExitStack() as opened:
             opened.callback(exited.cancel)

@@ -271,10 +271,11 @@ class NetworkNamespaceManager:
         if self._filter is not None:
             self._filter.run_commands("flush table netdev shoal")
 
-    def open_socket(self, name: str, kind: int, family: int = socket.AF_INET) -> int:
-        """Open a socket in a container's network namespace; ``kind`` is SOCK_DGRAM or SOCK_STREAM."""
+    def open_sockets(self, name: str, kind: int, family: int, protocol: int, count: int) -> list[int]:
+        """Open sockets in a container's network namespace; ``kind`` is SOCK_DGRAM or SOCK_STREAM."""
         with self.enter_namespace(self.by_name[name]):
-            return socket.socket(family, kind | socket.SOCK_NONBLOCK).detach()
+            opened = [socket.socket(family, kind | socket.SOCK_NONBLOCK, protocol) for _ in range(count)]
+        return [one.detach() for one in opened]
 
     def listening_sockets(self, name: str) -> list[tuple[str, str, int]]:
         """Return protocol, address and port of each listening socket in a namespace (proc(5), net/tcp)."""

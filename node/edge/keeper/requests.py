@@ -75,9 +75,11 @@ class NetworkRequestHandlers:
         self._networks.mirror_host_devices(name, devices)
         reply.send(None)
 
-    def open_socket(self, reply: ReplySender[None], name: str, kind: int, family: int) -> None:
-        """Reply with a new socket in the container's network namespace."""
-        reply.send(None, [self._networks.open_socket(name, kind, family)])
+    def open_sockets(
+        self, reply: ReplySender[None], name: str, kind: int, family: int, protocol: int, count: int
+    ) -> None:
+        """Reply with new sockets in the container's network namespace."""
+        reply.send(None, self._networks.open_sockets(name, kind, family, protocol, count))
 
     def listening(self, reply: ReplySender[list[tuple[str, str, int]]], name: str) -> None:
         """Reply with the protocol, address and port of each listening socket in a network namespace."""

@@ -20,6 +20,7 @@ from ...datapath.counters import Counters
 from ...errors import Failed
 from ...interfaces import Clock
 from ...model.address import format_ip, format_mac
+from ...stack.client_sockets import ClientSockets
 from ...stack.interface import LOOPBACK, Interface, Transmit
 from ...stack.name_sockets import DnsServerSockets
 from ...stack.sandbox import Sandbox
@@ -29,6 +30,7 @@ from ..keeper_client.connection import ANSWER_S, KeeperClient, KeeperError
 from ..keeper_client.files import write
 from ..sockets.stream import SocketStream
 from ..veth.wire import VethEnd, VethPortLink
+from .client_sockets import KernelClientSockets
 from .name_sockets import KernelDnsSockets
 
 TUNNEL_S = 10.0
@@ -77,6 +79,9 @@ class NetworkNamespaceSandbox(Sandbox):
 
     def name_sockets(self) -> DnsServerSockets:
         return self._name_sockets
+
+    def client_sockets(self, read_file: Callable[[str], str]) -> ClientSockets:
+        return KernelClientSockets(self.stack, self._directory / "etc", self._open_sockets)
 
     def add_interface(self, name: str, mac: str, mtu: int, transmit: Transmit, address: str) -> Interface:
         self._transmits[name] = f"{self.name}/{name}", transmit
@@ -198,12 +203,15 @@ class NetworkNamespaceSandbox(Sandbox):
 
     async def _open_socket(self, kind: int, family: int = socket.AF_INET) -> socket.socket:
         """Open a socket inside the container. Raises OSError."""
+        return (await self._open_sockets(kind, family, 0, 1))[0]
+
+    async def _open_sockets(self, kind: int, family: int, protocol: int, count: int) -> list[socket.socket]:
         if not self._made:
             raise OSError("the container has stopped")
-        _, (opened,) = await self._made[0].call_with_descriptors(
-            NetworkRequestHandlers.open_socket, (), ANSWER_S, self.network, kind, family
+        _, opened = await self._made[0].call_with_descriptors(
+            NetworkRequestHandlers.open_sockets, (), ANSWER_S, self.network, kind, family, protocol, count
         )
-        return socket.socket(fileno=opened)
+        return [socket.socket(fileno=descriptor) for descriptor in opened]
 
     def close(self) -> None:
         super().close()

@@ -1,4 +1,4 @@
-"""Attaches to the stdin and output of a `docker exec` on a live node, through the node's unix socket."""
+"""Attaches to a stream of a live node, such as that of a `docker exec`, through the node's unix socket."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from shoal.scenario.worlds.channel import ExecStreams
 from shoal.scenario.worlds.engine_api import CommandNotStarted
 
 START = (
-    "POST /exec/{}/start?systemerr=1 HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n"
+    "POST {} HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n"
     "Content-Type: application/json\r\nContent-Length: 2\r\n\r\n{{}}"
 )
 
 
-async def attach(socket_path: Path, identity: str) -> ExecStreams:
-    """Start the exec with the id ``identity``; return a channel to its stdin and output.
+async def attach(socket_path: Path, path: str) -> ExecStreams:
+    """Post to a route that takes over the connection; return a channel to its input and output.
 
     Raises CommandNotStarted.
     """
@@ -27,7 +27,7 @@ async def attach(socket_path: Path, identity: str) -> ExecStreams:
     except OSError as error:
         raise CommandNotStarted(f"its host does not answer: {error}") from None
     try:
-        transport.write(START.format(identity).encode())
+        transport.write(START.format(path).encode())
         await stream.has_answered.wait()
         if (status := stream.head.partition(b"\r\n")[0]).split()[1:2] != [b"101"]:
             raise CommandNotStarted(

@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from types import TracebackType
 from typing import TypeVar
+from urllib.parse import quote
 
 from shoal.cluster.connections import connect_store
 from shoal.cluster.engine_client import TIMED_OUT, EngineApiError, EngineClient
@@ -329,7 +330,11 @@ class LiveTestbed:
     ) -> ExecStreams:
         created = await self._send_api_request(node, *interactive_exec_request(container, command))
         identity = parse_exec_id(created, container)
-        return await attached.attach(self.configs[node].socket_path, identity)
+        return await attached.attach(self.configs[node].socket_path, f"/exec/{identity}/start?systemerr=1")
+
+    async def open_requests(self, node: str, container: str) -> ExecStreams:
+        path = f"/containers/{quote(container)}/shoal-requests"
+        return await attached.attach(self.configs[node].socket_path, path)
 
     def connect_tunnel(self, node: str, container: str, tunnel: socket.socket, host: str, port: int) -> None:
         tunnels.connect_tunnel(self.configs[node].socket_path, container, tunnel, host, port)

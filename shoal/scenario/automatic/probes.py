@@ -144,7 +144,7 @@ class RecoveryProber:
         """Send the requests of an entry of `traffic` until they work, and return their outcome."""
 
         async def send() -> Attempt:
-            return _attempt_of_request(await traffic.send_unrecorded_request(number, spec))
+            return _attempt_of_request(await traffic.send_unrecorded_request(number))
 
         attempts = sorted(
             _attempt_of_request(sample) for sample in traffic.samples if sample.traffic == number

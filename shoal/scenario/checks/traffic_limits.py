@@ -120,15 +120,16 @@ def _check_latency(
         f"{name} of {len(samples):,} requests is {format_latency(measured_s)}, "
         f"and the limit is {format_latency(limit_s)}"
     )
-    if limit_s < measured_s <= limit_s + traffic.overhead_s:
-        own = f"Shoal needs up to {format_latency(traffic.overhead_s)} of that to start a request"
+    overhead_s = traffic.overhead_s + (percentile(traffic.waits_s, percent) if traffic.waits_s else 0.0)
+    if limit_s < measured_s <= limit_s + overhead_s:
+        own = f"Shoal needs up to {format_latency(overhead_s)} of that to handle a request"
         return _undecided_verdict(traffic, f"{text}, but {own}: choose a higher limit")
     if measured_s <= limit_s and not any(sample.ok for sample in samples):
         return _undecided_verdict(
             traffic, f"no request succeeded, so its latency says nothing: {samples[-1].said}"
         )
     if measured_s > limit_s:
-        limit_s += traffic.overhead_s
+        limit_s += overhead_s
     slow = [sample for sample in samples if sample.took_s > limit_s]
     facts = FailureFacts(name, names=names_up_to(1000 * measured_s, "ms"))
     return _check_share_of_bad_requests(traffic, slow, 100 - percent, text, facts, parties)

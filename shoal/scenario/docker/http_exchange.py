@@ -15,7 +15,7 @@ SEND = 'echo -n "$1"; exec cat >&2'
 takes for a client that has gone."""
 _HEAD = re.compile(
     r"(?:HTTP/1\.1 1\d\d.*\n(?:[^\r\n]+\r?\n)*\r?\n)*"
-    r"(?P<line>HTTP/1\.[01] (?P<status>[2-5]\d\d).*)\n(?P<fields>(?:[^\r\n]+\r?\n)*)\r?\n"
+    r"(?P<line>HTTP/1\.[01] [2-5]\d\d.*)\n(?P<fields>(?:[^\r\n]+\r?\n)*)\r?\n"
 )
 _READ_ERROR = re.compile(r"(cat: read error|nc): [\w ]+\n\Z")
 _LAST_CHUNK = re.compile(r"^0+(;.*)?\r?\n([^\r\n]+\r?\n)*\r?\n\Z", re.MULTILINE)
@@ -39,10 +39,11 @@ def http_request_command(request: HttpRequest) -> tuple[str, ...]:
         return "wget", "-q", "-O", "-", request.url
     url = urlsplit(request.url)
     connect = "busybox", "nc", url.hostname or "", str(url.port or 80)
-    return *connect, "-e", "busybox", "sh", "-c", SEND, "sh", _format_request(request)
+    return *connect, "-e", "busybox", "sh", "-c", SEND, "sh", format_request(request)
 
 
-def _format_request(request: HttpRequest) -> str:
+def format_request(request: HttpRequest) -> str:
+    """Return the text of a request that has `method`, `body` or `status`."""
     url, body = urlsplit(request.url), request.body or ""
     target = url.path or "/"
     if url.query:
@@ -63,16 +64,22 @@ def check_response(request: HttpRequest, response: str) -> None:
     head = _HEAD.match(response)
     if head is None:
         raise WrongResponse("the connection ended without an HTTP response")
-    status, line = int(head["status"]), head["line"].strip()
+    status = check_status(request, head["line"].strip())
+    has_body = request.method != "HEAD" and status not in (204, 304)
+    if has_body and not _is_body_complete(head["fields"].lower(), response[head.end() :]):
+        raise WrongResponse("the connection ended in the middle of the response")
+
+
+def check_status(request: HttpRequest, line: str) -> int:
+    """Return the status in the first line of a response. Raises WrongResponse if it is not expected."""
+    status = int(line.split()[1][:3])
     if request.expected_statuses and status not in request.expected_statuses:
         raise WrongResponse(
             f"server returned {line}, not {' or '.join(map(str, request.expected_statuses))}", status
         )
     if not request.expected_statuses and status >= 400:
         raise WrongResponse(f"server returned error: {line}", status)
-    has_body = request.method != "HEAD" and status not in (204, 304)
-    if has_body and not _is_body_complete(head["fields"].lower(), response[head.end() :]):
-        raise WrongResponse("the connection ended in the middle of the response")
+    return status
 
 
 def _is_body_complete(fields: str, body: str) -> bool:

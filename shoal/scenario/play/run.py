@@ -398,7 +398,7 @@ class Run:
             answers=(*self.watches.answers, *self._services.answers),
             services=tuple(self._project.services.values()),
             faults=effects,
-            traffic=traffic_results(traffic_names, self.traffic.samples, effects),
+            traffic=traffic_results(traffic_names, self.traffic.samples, effects, self.traffic.rates),
             story=tuple(log.story),
         )
         return with_cause_from_evidence(with_accepted_failures(result, self.scenario.accept), output.lines)

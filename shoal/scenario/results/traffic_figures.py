@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from fractions import Fraction
 
 import msgspec
 
 from shoal.scenario.results.fault_effects import FaultEffect
+
+LATE_S = 0.1
+"""A request is late if it begins more than this after its time, and after the next one was due."""
 
 
 class Sample(msgspec.Struct, frozen=True, kw_only=True):
@@ -63,6 +66,15 @@ class StatisticsAroundFault(msgspec.Struct, frozen=True, kw_only=True):
     """The requests between this fault and the next fault that overlapped no fault."""
 
 
+class RequestRate(msgspec.Struct, kw_only=True):
+    """Counts how well the requests of one `traffic` entry have kept to `every`."""
+
+    due: int = 0
+    """How many requests `every` has asked for."""
+    unsent: int = 0
+    late: int = 0
+
+
 class TrafficResult(msgspec.Struct, frozen=True, kw_only=True):
     """The error rate and latencies of one `traffic` entry, in total and around each fault."""
 
@@ -71,6 +83,7 @@ class TrafficResult(msgspec.Struct, frozen=True, kw_only=True):
     name: str
     total: RequestStatistics
     faults: tuple[StatisticsAroundFault, ...]
+    rate: RequestRate = msgspec.field(default_factory=RequestRate)
 
 
 def percentile(ordered: Sequence[float], percent: Fraction | int) -> float:
@@ -94,7 +107,10 @@ def compute_request_statistics(samples: Sequence[Sample]) -> RequestStatistics |
 
 
 def traffic_results(
-    names: Sequence[str], samples: Sequence[Sample], faults: Sequence[FaultEffect]
+    names: Sequence[str],
+    samples: Sequence[Sample],
+    faults: Sequence[FaultEffect],
+    rates: Mapping[int, RequestRate],
 ) -> tuple[TrafficResult, ...]:
     """Return the error rate and latencies of each `traffic` entry that has sent requests.
 
@@ -105,11 +121,8 @@ def traffic_results(
     for number, name in enumerate(names):
         own = sorted((sample for sample in samples if sample.traffic == number), key=_request_start_time)
         if total := compute_request_statistics(own):
-            results.append(
-                TrafficResult(
-                    traffic=number, name=name, total=total, faults=_statistics_around_faults(own, done)
-                )
-            )
+            around, rate = _statistics_around_faults(own, done), rates.get(number, RequestRate())
+            results.append(TrafficResult(traffic=number, name=name, total=total, faults=around, rate=rate))
     return tuple(results)
 
 

@@ -13,14 +13,18 @@ from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.results.result import Sample
+from shoal.scenario.results.traffic_figures import LATE_S, RequestRate
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.workload.clients import WorkloadRunner
+from shoal.scenario.workload.request_sender import RequestSender
 from shoal.scenario.workload.settling import IsIntact, Unsettled
 from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
-from shoal.scenario.worlds.testbed import Outcome, Testbed, command_failure
+from shoal.scenario.worlds.testbed import Testbed, command_failure
 
-OPEN_MAX = 64
+OPEN_MAX = 2048
 """The limit on outstanding requests for each traffic entry. Beyond it, requests are skipped."""
+STRAINED_OPEN_MAX = 64
+"""The limit while each request is a real process, or while the host cannot keep up."""
 SAMPLES_MAX = 200_000
 """How many requests are recorded. Later ones are sent and counted only for `may_lose`."""
 SAID_MAX = 200
@@ -35,7 +39,7 @@ def sample_failure(sample: Sample) -> FailureFacts:
 def describe_unsent_requests(name: str, count: int) -> str:
     """Return the message that ``count`` requests were skipped, because too many others were unanswered."""
     return (
-        f"{name}: {count:,} requests were not sent, because {OPEN_MAX} still waited "
+        f"{name}: {count:,} requests were not sent, because too many still waited "
         "for their answers: choose a longer time for every"
     )
 
@@ -52,6 +56,8 @@ class FinishedTrafficSamples(NamedTuple):
     """How much of a latency can be the start of the request's command."""
     lost: int = 0
     """How many requests have failed, including those that ``samples`` lacks."""
+    waits_s: Sequence[float] = ()
+    """How long after its time each request began, sorted. Shoal is about as late in noticing an answer."""
 
 
 class LatestSuccessTracker:
@@ -90,6 +96,7 @@ class BackgroundTrafficRunner:
         lost: Callable[[str, str, FailureFacts], None],
     ) -> None:
         self.samples: list[Sample] = []
+        self.rates: dict[int, RequestRate] = {}
         self.workloads: list[WorkloadRunner] = []
         self.finished: list[FinishedTrafficSamples] = []
         self.writes, self.answers = LatestSuccessTracker(), LatestSuccessTracker()
@@ -103,7 +110,8 @@ class BackgroundTrafficRunner:
         self._with_status: set[int] = set()
         self._limited: dict[int, ScenarioTraffic] = {}
         """The unfinished traffic with `may_lose` or `latency`."""
-        self._left_out: dict[int, int] = {}
+        self._senders: dict[int, RequestSender] = {}
+        self._waits_s: dict[int, list[float]] = {}
         self._sending: dict[int, ScenarioTraffic] = {}
 
     def start(
@@ -121,7 +129,8 @@ class BackgroundTrafficRunner:
         leaves it alone.
         """
         if not spec.model:
-            self._sending[number] = spec
+            self._sending[number], self.rates[number] = spec, RequestRate()
+            self._senders[number] = RequestSender(spec, self._testbed, self._docker, self._tasks)
             self._tasks.start(self._send_periodically(number, spec), f"traffic {number}")
             return
         workload = WorkloadRunner(
@@ -158,18 +167,26 @@ class BackgroundTrafficRunner:
 
     async def _send_periodically(self, number: int, spec: ScenarioTraffic) -> None:
         begun, count = self._testbed.now(), 0
-        waiting = self._open[number] = {}
+        self._open[number] = {}
         if spec.may_lose is not None or spec.latency:
             self._limited[number] = spec
         while number in self._sending:
-            if len(waiting) >= OPEN_MAX:
-                self._left_out[number] = self._left_out.get(number, 0) + 1
-            elif len(self.samples) < SAMPLES_MAX or number in self._limited:
-                task = self._tasks.start(self._send_and_record(number, spec), f"traffic {number}")
-                waiting[task] = None
-                task.add_done_callback(waiting.pop)
-            count += 1
+            # A timer can take longer than `every`, so several requests may be due.
+            due = math.floor((self._testbed.now() - begun) / spec.every_s) + 1
+            for index in range(count, count := max(count + 1, due)):
+                self._start_request(number, spec, begun + index * spec.every_s)
             await self._testbed.sleep_until(begun + count * spec.every_s)
+
+    def _start_request(self, number: int, spec: ScenarioTraffic, due: float) -> None:
+        waiting, rate = self._open[number], self.rates[number]
+        rate.due += 1
+        is_full = len(waiting) >= (STRAINED_OPEN_MAX if self._senders[number].is_strained else OPEN_MAX)
+        if is_full or (len(self.samples) >= SAMPLES_MAX and number not in self._limited):
+            rate.unsent += 1
+            return
+        task = self._tasks.start(self._send_and_record(number, spec, due), f"traffic {number}")
+        waiting[task] = None
+        task.add_done_callback(waiting.pop)
 
     async def stop_and_do_final_reads(
         self,
@@ -192,23 +209,27 @@ class BackgroundTrafficRunner:
             while self._open[number]:
                 await asyncio.wait([next(iter(self._open[number]))])
             samples = [sample for sample in self.samples if sample.traffic == number]
-            overhead_s = await self._docker.overhead_s(spec.source_containers[0]) if spec.latency else 0.0
+            overhead_s = 0.0
+            if spec.latency and self._senders[number].uses_commands:
+                overhead_s = await self._docker.overhead_s(spec.source_containers[0])
             is_cut = len(self.samples) >= SAMPLES_MAX
-            lost, left_out = self._lost.get(number, 0), self._left_out.get(number, 0)
-            self.finished.append(FinishedTrafficSamples(spec, samples, left_out, is_cut, overhead_s, lost))
+            lost, unsent = self._lost.get(number, 0), self.rates[number].unsent
+            waits_s = sorted(self._waits_s.pop(number, ()))
+            self.finished.append(
+                FinishedTrafficSamples(spec, samples, unsent, is_cut, overhead_s, lost, waits_s)
+            )
             del self._limited[number]
 
-    async def send_unrecorded_request(self, number: int, spec: ScenarioTraffic) -> Sample:
+    async def send_unrecorded_request(self, number: int) -> Sample:
         """Send one request, without recording or counting it."""
-        at = self._testbed.now()
-        outcome = await self._execute_request(spec)
+        outcome, at, took_s = await self._senders[number].send()
         good = outcome.code == 0
         said = "" if good else last_line(outcome.text)[:SAID_MAX]
-        took_s, facts = round(self._testbed.now() - at, 9), NO_FACTS if good else command_failure(outcome)
+        facts = NO_FACTS if good else command_failure(outcome)
         return Sample(
             traffic=number,
             at=at,
-            took_s=took_s,
+            took_s=round(took_s, 9),
             ok=good,
             said=said,
             status=outcome.status,
@@ -216,10 +237,14 @@ class BackgroundTrafficRunner:
             is_unknown=facts.is_unknown,
         )
 
-    async def _send_and_record(self, number: int, spec: ScenarioTraffic) -> None:
-        sample = await self.send_unrecorded_request(number, spec)
+    async def _send_and_record(self, number: int, spec: ScenarioTraffic, due: float) -> None:
+        sample = await self.send_unrecorded_request(number)
+        wait_s = max(0.0, round(sample.at - due, 6))
+        self.rates[number].late += wait_s > max(spec.every_s, LATE_S)
         if len(self.samples) < SAMPLES_MAX:
             self.samples.append(sample)
+            if spec.latency:
+                self._waits_s.setdefault(number, []).append(wait_s)
         if sample.status:
             self._with_status.add(number)
         if sample.ok:
@@ -230,14 +255,3 @@ class BackgroundTrafficRunner:
                 how = "failed" if number in self._with_status else "got no answer"
                 what = f"{lost} requests {how}, and only {lost - 1} may" if lost > 1 else f"a request {how}"
                 self._report(spec.name, f"{spec.name}: {what}: {sample.said}", sample_failure(sample))
-
-    async def _execute_request(self, spec: ScenarioTraffic) -> Outcome:
-        match spec.kind:
-            case "ping":
-                return await self._docker.ping(spec.source_containers[0], spec.to, spec.timeout_s)
-            case "resolve":
-                return await self._docker.resolve_dns_name(spec.source_containers[0], spec.to, spec.timeout_s)
-            case "fetch":
-                return await self._docker.send_http_request(
-                    spec.source_containers[0], spec.http_request, spec.timeout_s
-                )

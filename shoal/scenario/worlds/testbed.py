@@ -282,6 +282,12 @@ class Testbed(HostController, Protocol):
     ) -> ExecStreams:
         """Start a command as `docker exec -i` does. Raises EngineApiError."""
 
+    async def open_requests(self, node: str, container: str) -> ExecStreams:
+        """Open a channel on which a node takes requests to send from a container, and reports their results.
+
+        node/api/routes/timed_requests.py has the protocol. Raises EngineApiError and Unsupported.
+        """
+
     def connect_tunnel(self, node: str, container: str, tunnel: socket.socket, host: str, port: int) -> None:
         """Connect the new unix socket ``tunnel`` to a TCP port, as seen from inside a container.
 

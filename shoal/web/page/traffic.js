@@ -13,6 +13,6 @@ function figures(heads, rows) {
 
 /** Renders a table for each traffic, as ../../report/traffic_table.py lays it out. */
 export function trafficTables(all) {
-  return all.map(({ name, heads, rows, is_cut: isCut }) => html`<h2>${name}</h2>${figures(heads, rows.slice(0, ROWS_OPEN_MAX))}
+  return all.map(({ name, missed_rate: missedRate, heads, rows, is_cut: isCut }) => html`<h2>${name}</h2>${missedRate ? html`<p>${missedRate}</p>` : nothing}${figures(heads, rows.slice(0, ROWS_OPEN_MAX))}
     ${rows.length > ROWS_OPEN_MAX ? folded(isCut ? "Some of the later faults: --json has all" : "The later faults", () => figures(heads, rows.slice(ROWS_OPEN_MAX))) : nothing}`);
 }

@@ -162,14 +162,14 @@ def test_each_request_counts_in_its_phase():
         FaultEffect(step=at, what="cut", at=at, ended=at + 100, unit="packet", matched=1, hits=1)
         for at in (100, 300)
     ]
-    first, second = traffic_results(["fetch"], samples, faults)[0].faults
+    first, second = traffic_results(["fetch"], samples, faults, {})[0].faults
     assert first.after == second.before
     for phase, figures in enumerate((first.before, first.during, first.after, second.during, second.after)):
         assert (figures.requests, figures.error_rate) == (100, phase / 100)
         assert [figures.p50_s, figures.p95_s, figures.p99_s] == [
             (100 * phase + n) / 1000 for n in (50, 95, 99)
         ]
-    (caught,) = traffic_results(["fetch"], [replace(samples[0], at=99, took_s=2)], faults[:1])[0].faults
+    (caught,) = traffic_results(["fetch"], [replace(samples[0], at=99, took_s=2)], faults[:1], {})[0].faults
     assert (caught.before, caught.during.requests, caught.after) == (None, 1, None)
 
 

@@ -1,0 +1,126 @@
+"""The kernel's sockets with which a node acts as a client in a real container."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import socket
+from collections import defaultdict
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+from ...stack.client_sockets import PING_PAYLOAD, NoSocket
+from ...stack.sockets import TextAddress
+from ...stack.stack import IpStack
+from ...tasks import start_task
+from ..keeper_client.connection import KeeperError
+from ..sockets.stream import SocketStream
+from .name_sockets import DATAGRAM_BYTES_MAX
+
+BATCH = 16
+"""How many sockets of a kind the keeper opens at once. A call to it takes longer than a fast request."""
+FILE_BYTES_MAX = 1 << 20
+
+SocketKind = tuple[int, int, int]
+"""The type, the family and the protocol."""
+TCP, TCP6 = (socket.SOCK_STREAM, socket.AF_INET, 0), (socket.SOCK_STREAM, socket.AF_INET6, 0)
+UDP, UDP6 = (socket.SOCK_DGRAM, socket.AF_INET, 0), (socket.SOCK_DGRAM, socket.AF_INET6, 0)
+PING = socket.SOCK_DGRAM, socket.AF_INET, socket.IPPROTO_ICMP
+PING6 = socket.SOCK_DGRAM, socket.AF_INET6, socket.IPPROTO_ICMPV6
+ECHO_TYPES = {PING: 8, PING6: 128}
+
+
+class KernelClientSockets:
+    """Implements ClientSockets (node/stack/client_sockets.py) from a stock of sockets opened in advance."""
+
+    def __init__(
+        self,
+        stack: IpStack,
+        etc: Path,
+        open_sockets: Callable[[int, int, int, int], Awaitable[list[socket.socket]]],
+    ) -> None:
+        self.stack = stack
+        self._etc, self._open_sockets = etc, open_sockets
+        self._stock = defaultdict[SocketKind, list[socket.socket]](list)
+        self._refills: dict[SocketKind, asyncio.Task[bool]] = {}
+        self._is_closed = False
+
+    def read_file(self, path: str) -> str:
+        try:
+            with (self._etc / Path(path).name).open("rb") as file:
+                return file.read(FILE_BYTES_MAX).decode(errors="replace")
+        except OSError as error:
+            raise NoSocket(str(error)) from None
+
+    async def prepare(self) -> None:
+        await asyncio.wait([self._start_refill(kind) for kind in (TCP, UDP, PING)])
+
+    async def open_udp(self, *, has_ipv6: bool) -> _KernelDatagramSocket:
+        return _KernelDatagramSocket(await self._take(UDP6 if has_ipv6 else UDP))
+
+    async def connect(self, address: str, port: int) -> SocketStream:
+        return await SocketStream.connect(await self._take(TCP6 if ":" in address else TCP), (address, port))
+
+    async def ping(self, address: str) -> None:
+        kind = PING6 if ":" in address else PING
+        with contextlib.closing(_KernelDatagramSocket(await self._take(kind))) as opened:
+            # The kernel fills in the identifier and the checksum, and passes on only the reply (icmp(7)).
+            opened.send(bytes([ECHO_TYPES[kind]]) + bytes(7) + PING_PAYLOAD, (address, 0))
+            await opened.receive()
+
+    async def _take(self, kind: SocketKind) -> socket.socket:
+        stock = self._stock[kind]
+        while not stock:
+            if not await asyncio.shield(self._start_refill(kind)):
+                raise NoSocket
+        if len(stock) <= BATCH // 2:
+            self._start_refill(kind)
+        return stock.pop()
+
+    def _start_refill(self, kind: SocketKind) -> asyncio.Task[bool]:
+        if kind not in self._refills or self._refills[kind].done():
+            self._refills[kind] = start_task(self._refill(kind), "sockets of a client")
+        return self._refills[kind]
+
+    async def _refill(self, kind: SocketKind) -> bool:
+        try:
+            self._stock[kind] += await self._open_sockets(*kind, BATCH)
+        except (OSError, KeeperError):
+            return False
+        if self._is_closed:
+            self.close()
+        return bool(self._stock[kind])
+
+    def close(self) -> None:
+        self._is_closed = True
+        for stock in self._stock.values():
+            while stock:
+                stock.pop().close()
+
+
+class _KernelDatagramSocket:
+    def __init__(self, opened: socket.socket) -> None:
+        opened.setblocking(False)
+        self._socket, self._loop = opened, asyncio.get_running_loop()
+
+    def send(self, data: bytes, to: TextAddress, /) -> None:
+        address, port = to
+        if self._socket.family == socket.AF_INET6 and ":" not in address:
+            address = f"::ffff:{address}"
+        self._socket.sendto(data, (address, port))
+
+    async def receive(self) -> tuple[bytes, TextAddress]:
+        readable = asyncio.Event()
+        self._loop.add_reader(self._socket, readable.set)
+        try:
+            while True:
+                await readable.wait()
+                readable.clear()
+                with contextlib.suppress(BlockingIOError):
+                    data, sender = self._socket.recvfrom(DATAGRAM_BYTES_MAX)
+                    return data, sender[:2]
+        finally:
+            self._loop.remove_reader(self._socket)
+
+    def close(self) -> None:
+        self._socket.close()
