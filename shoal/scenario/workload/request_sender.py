@@ -116,10 +116,10 @@ class RequestSender:
     async def _ask(self, channel: _Channel) -> TimedResult | None:
         """Hand a request to the host, and wait for its result. Return None if the channel ends first."""
         request = msgspec.structs.replace(self._request, id=next(self._ids))
-        result = channel.waiting[request.id] = asyncio.get_running_loop().create_future()
+        channel.waiting[request.id] = asyncio.get_running_loop().create_future()
         channel.streams.send(msgspec.json.encode(request) + b"\n")
         try:
-            return await result
+            return await channel.waiting[request.id]
         finally:
             del channel.waiting[request.id]
 
@@ -136,11 +136,12 @@ class RequestSender:
 
 
 def _timed_request(spec: ScenarioTraffic) -> TimedRequest:
+    timeout_s = float(spec.timeout_s)  # msgspec cannot encode the subclass
     if spec.kind != "fetch":
-        return TimedRequest(kind=spec.kind, to=spec.to, timeout_s=spec.timeout_s)
+        return TimedRequest(kind=spec.kind, to=spec.to, timeout_s=timeout_s)
     request = spec.http_request
     message = format_request(request) if request.explicit_option_names else ""
-    return TimedRequest(kind="fetch", to=request.url, timeout_s=spec.timeout_s, message=message)
+    return TimedRequest(kind="fetch", to=request.url, timeout_s=timeout_s, message=message)
 
 
 async def _read_results(channel: _Channel) -> None:
