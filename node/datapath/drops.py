@@ -45,6 +45,7 @@ class DropReason(StrEnum):
     NEEDS_FRAGMENTATION = "needs_fragmentation"
     REASSEMBLY_FAILED = "reassembly_failed"
     NO_LISTENER = "no_listener"
+    NO_CONNECTION = "no_connection"
     SOCKET_QUEUE_FULL = "socket_queue_full"
     BACKLOG_FULL = "backlog_full"
     LOOPBACK_FULL = "loopback_full"
@@ -151,6 +152,7 @@ EXPLANATIONS: dict[DropReason, str] = {
     ),
     DropReason.REASSEMBLY_FAILED: "its other fragments did not arrive, or do not fit",
     DropReason.NO_LISTENER: "no program listens there",
+    DropReason.NO_CONNECTION: "its connection no longer exists, as after a cancelled download",
     DropReason.SOCKET_QUEUE_FULL: "the socket's receive queue is full: the program does not read",
     DropReason.BACKLOG_FULL: "the listen backlog is full: the program accepts connections too slowly",
     DropReason.LOOPBACK_FULL: "too many packets at once from a sandbox to itself",

@@ -118,7 +118,7 @@ class IcmpLayer:
     ) -> None:
         """Deliver an ICMP error about an echo request to the ping socket that sent the request."""
         if not icmp.is_echo_request(quotation.payload, quotation.source):
-            self._counters.record_drop(DropReason.NO_LISTENER)
+            self._counters.record_drop(DropReason.NO_CONNECTION)
             return
         identifier = int.from_bytes(quotation.payload[4:6], "big")
         sequence = int.from_bytes(quotation.payload[6:8], "big")
@@ -144,7 +144,7 @@ class IcmpLayer:
     def _deliver_to_ping_socket(self, identifier: int, event: EchoReply | EchoError) -> None:
         binding = self._echo.find_ping_socket(identifier)
         if binding is None:
-            self._counters.record_drop(DropReason.NO_LISTENER)
+            self._counters.record_drop(DropReason.NO_CONNECTION)
         elif not binding.enqueue_reply(event):
             self._counters.record_drop(DropReason.SOCKET_QUEUE_FULL)
 

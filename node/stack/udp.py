@@ -137,7 +137,7 @@ class UdpLayer:
         remote = (quotation.destination, int.from_bytes(quotation.payload[2:4], "big"))
         binding = self._table.find_receiving_socket(local, remote)
         if binding is None:
-            self._counters.record_drop(DropReason.NO_LISTENER)
+            self._counters.record_drop(DropReason.NO_CONNECTION)
         elif binding.remote is not None and error.kind == icmp.UNREACHABLE:
             binding.set_pending_error(_ERRORS.get(error.code, errno.EHOSTUNREACH))
 

@@ -162,7 +162,7 @@ class TcpLayer:
         remote = (quotation.destination, int.from_bytes(quotation.payload[2:4], "big"))
         connection = self.table.find_connection(local, remote)
         if connection is None or not _quotes_sent_sequence_number(connection, quotation.payload):
-            self._counters.record_drop(DropReason.NO_LISTENER)
+            self._counters.record_drop(DropReason.NO_CONNECTION)
         elif error.kind == icmp.UNREACHABLE and error.code == icmp.FRAGMENTATION_NEEDED:
             mtu = self._output.path_mtu.mtu_to(quotation.destination, quotation.total_bytes, now)
             connection.lower_path_mss(_mss_for_mtu(mtu, local[0]), now)
@@ -216,8 +216,9 @@ class TcpLayer:
     def _receive_without_connection(self, ends: FourTuple, segment: Segment, now: float) -> None:
         """Process a segment that belongs to no connection."""
         listener = self.table.find_listener(ends.local)
-        if listener is None or segment.flags & (SYN | ACK | RST) != SYN:
-            self._counters.record_drop(DropReason.NO_LISTENER)
+        is_opening = segment.flags & (SYN | ACK | RST) == SYN
+        if listener is None or not is_opening:
+            self._counters.record_drop(DropReason.NO_LISTENER if is_opening else DropReason.NO_CONNECTION)
             if not segment.flags & RST:
                 self._send_segment_in_ip_packet(ends, arrival.build_reset_reply(segment), now)
             return

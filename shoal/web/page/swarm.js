@@ -2,7 +2,7 @@
 
 export const LOST_S = 10; // the time window in which drops are counted
 // Drop reasons that a healthy swarm also has: an unneeded announcement, a closed port, a late response.
-const ROUTINE = new Set(["no_such_neighbor", "no_listener", "not_for_me", "unknown_protocol"]);
+const ROUTINE = new Set(["no_such_neighbor", "no_listener", "no_connection", "not_for_me", "unknown_protocol"]);
 export const WORDS = {}; // for the name of each drop reason; the server sends them
 const ABSENT = { dead: "dead", frozen: "frozen", silent: "not answering" };
 const PLANES = { overlay: "data", macvlan: "cable", ipvlan: "cable" }; // the one that carries a driver's packets between hosts

@@ -6,13 +6,18 @@ import asyncio
 
 import pytest
 
+from shoal.node.datapath.drops import DropReason
 from shoal.node.model.network import NetworkSpec, Subnet
 from shoal.node.networks import docker_proxy
 from shoal.simulator import loop
 from shoal.simulator.world import World
 from tests.node.networks.test_port_mapper import LAN_1, ask, publish, sandbox, serving
+from tests.node.services.asking import ask as ask_engine
+from tests.node.services.asking import create, published
 from tests.node.stack.cable import serve_udp
 from tests.shoal.simulator.play import play, reaches, settle, start
+
+OWN_PORT = {"Image": "nginx", "HostConfig": {"PortBindings": {"80/tcp": [{"HostPort": "8080"}]}}}
 
 
 def test_a_neighbour_is_answered_from_the_address_that_it_has_asked() -> None:
@@ -46,6 +51,27 @@ def test_a_reset_is_a_normal_close_behind_the_proxy_only() -> None:
             await read("node-2", LAN_1)
 
     play(scenario, nodes=2, swarm=False)
+
+
+@pytest.mark.parametrize("port", [8080, 8081], ids=["container", "service"])
+def test_a_cancelled_download_is_not_blamed_on_a_listener(port: int) -> None:
+    async def scenario(world: World) -> None:
+        await create(world, "web", EndpointSpec=published(8081))
+        await settle(world, 3.0)
+        agents = [world.running_agent(name) for name in world.hosts]
+        await ask_engine(world, "POST", "/containers/create?name=own", OWN_PORT, "node-2")
+        await ask_engine(world, "POST", "/containers/own/start", None, "node-2")
+        await settle(world)
+        client = await agents[0].host.connect_tcp("192.168.65.3", port)
+        await client.write(b"GET / HTTP/1.0\r\n\r\n")
+        client.abort()  # the answer is already on its way
+        await settle(world)
+        assert {reason for agent in agents for _, reason in agent.counters.drops} & {
+            DropReason.NO_LISTENER,
+            DropReason.NO_CONNECTION,
+        } == {DropReason.NO_CONNECTION}
+
+    play(scenario, nodes=2)
 
 
 @pytest.mark.parametrize(("trusted", "answer"), [("eth0", "192.168.65.3"), ("eth1", "nothing")])

@@ -131,7 +131,7 @@ async def test_a_bad_link_loses_nothing(kernel: KernelPeer, begin, trouble: str)
         DropReason.UNKNOWN_PROTOCOL,
         DropReason.MARTIAN,
         # a last segment was sent twice, and its second answer finds the connection closed
-        DropReason.NO_LISTENER,
+        DropReason.NO_CONNECTION,
     }
 
 

@@ -104,7 +104,7 @@ def test_a_reply_that_nobody_waits_for_is_dropped_by_name() -> None:
     a, _, _ = pair()
     a.stack.echo.unbind_socket(a.echo)
     a.ping("10.0.1.4")
-    assert a.drops() == {"no_listener": 1}
+    assert a.drops() == {"no_connection": 1}
 
 
 def test_replies_that_nobody_reads_are_dropped_by_name() -> None:

@@ -77,4 +77,6 @@ async def test_discovery_fragments_errors_and_super_frames(namespaces, has_rings
             host.close()
             wires.close()
     assert kinds >= {("from", SuperFrame), ("to", SuperFrame)}
-    assert {name.value for _, name in counters.drops} - {"interface_overrun"} == {"no_listener"}
+    assert {name.value for _, name in counters.drops} - {"interface_overrun", "no_connection"} == {
+        "no_listener"
+    }
