@@ -94,7 +94,12 @@ class ConnectionDescriber:
         """Return the journal's record of a connection."""
         there, back = ("Request", "Answer") if summary.has_direction else ("Packet", "Packet back")
         steps = [
-            (f"{title} of docker-proxy" if part is not connection else title, hop)
+            (
+                f"{title} of docker-proxy"
+                if part is not connection and part.request[0].is_from_docker_proxy
+                else title,
+                hop,
+            )
             for part in connection.parts
             for title, way in ((there, part.request), (back, part.answer))
             for hop in way

@@ -174,6 +174,12 @@ def test_the_command_follows_the_mesh(swarm: Cluster) -> None:
     assert_known_path(route, trace(swarm, swarm.node_by_name("node-3"), "plain3", route.target))
 
 
+def test_the_mesh_has_no_docker_proxy_at_localhost(swarm: Cluster) -> None:
+    told = "\n".join(format_path(trace(swarm, swarm.nodes[0], "c-host", "127.0.0.1:18480")))
+    assert "DNAT rule of port 18480" in told
+    assert "docker-proxy" not in told
+
+
 @pytest.mark.parametrize("swarm", ["another-live"], indirect=True)  # the test changes its hosts for good
 def test_paths_stay_the_same_when_the_kernel_routes_for_the_hosts(swarm: Cluster) -> None:
     admin = {

@@ -7,7 +7,6 @@ from itertools import groupby, takewhile
 
 from shoal.cluster.capture.hops import HOST, Hop, Role
 from shoal.node.datapath.drops import DropReason
-from shoal.node.model.capture import DecisionKind
 from shoal.node.wire import ip, ipv4
 
 
@@ -18,11 +17,11 @@ class Connection:
     request: list[Hop]
     answer: list[Hop]
     relayed: Connection | None = None
-    """The connection that docker-proxy has opened for this one."""
+    """The connection that docker-proxy, or the host for the routing mesh, has opened for this one."""
 
     @property
     def parts(self) -> list[Connection]:
-        """This connection, and that of docker-proxy."""
+        """This connection, and the one that the host has opened for it."""
         return [self, *(self.relayed.parts if self.relayed else ())]
 
     @property
@@ -36,7 +35,7 @@ class Connection:
         for hop in (hop for part in self.parts for hop in part.request):
             if hop.node != node:
                 places.append(node := hop.node)
-            if hop.decision and hop.decision.kind == DecisionKind.PROXY:
+            if hop.is_from_docker_proxy:
                 places.append("docker-proxy")
             if hop.point.stage == "encapsulate":
                 places.append("LAN" if hop.point.outer is None else "tunnel")
@@ -95,7 +94,8 @@ def follow_connection(first: Hop) -> Connection:
 
 def _success(way: list[Hop]) -> tuple[bool, int]:
     last = way[-1]
-    return last.point.stage == "deliver" and last.verdict in ("", DropReason.NO_LISTENER), len(way)
+    has_arrived = last.verdict in ("", DropReason.NO_LISTENER, DropReason.NO_CONNECTION)
+    return last.point.stage == "deliver" and has_arrived, len(way)
 
 
 def _may_be_translated_unrecorded(connection: Connection) -> bool:

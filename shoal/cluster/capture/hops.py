@@ -10,7 +10,7 @@ from typing import NamedTuple
 from shoal.node.datapath.drops import DropReason
 from shoal.node.datapath.ipvlan import source_and_destination_ips
 from shoal.node.model.address import format_mac
-from shoal.node.model.capture import CapturePoint, FlowDecision
+from shoal.node.model.capture import CapturePoint, DecisionKind, FlowDecision
 from shoal.node.model.network import BALANCER_PREFIX, INGRESS_SANDBOX
 from shoal.node.stack.translation.flow import Flow, peek_flow
 from shoal.node.wire import arp, discovery, ethernet, icmp, ip, ipv4, tcp
@@ -143,6 +143,16 @@ class Hop:
     def is_at_balancer(self) -> bool:
         """Whether it is at a port of a load balancer for swarm services."""
         return self.sandbox == INGRESS_SANDBOX or self.sandbox.startswith(BALANCER_PREFIX)
+
+    @property
+    def is_from_docker_proxy(self) -> bool:
+        """Whether docker-proxy has made this packet.
+
+        A host also relays its own calls to a service's port. That stands for DNAT: Docker has no proxy there.
+        """
+        if self.decision is None or self.decision.kind != DecisionKind.PROXY:
+            return False
+        return all(hop.sandbox != INGRESS_SANDBOX for hop in (*self.way_here(), *self.following))
 
     @property
     def is_at_addressee(self) -> bool:

@@ -92,21 +92,23 @@ def _describe_group_address(hop: Hop) -> str:
 
 def _explain_rewrite(hop: Hop, decision: FlowDecision) -> str:
     before, after = hop.original_flow, hop.packet.flow
-    if decision.kind == DecisionKind.PROXY:
-        came = _format_flow(before) if decision.before else "a call from your machine"
+    came = _format_flow(before) if decision.before else "a call from your machine"
+    if hop.is_from_docker_proxy:
         return f"docker-proxy: it relays {came} as {_format_flow(after)}"
     if decision.is_new and decision.kind == DecisionKind.BALANCER:
         task = format_ip(after.destination[0])
         if decision.tasks > 1:
             return f"balancer: {decision.service} has {decision.tasks} tasks, and it is the turn of {task}"
         return f"balancer: {task} is the only task of {decision.service}"
-    if not decision.is_new:
+    if decision.kind == DecisionKind.PROXY:  # the routing mesh, whose balancer has the published port too
+        rule = "conntrack row" if decision.is_reply else f"DNAT rule of port {after.destination[1]}"
+    elif not decision.is_new:
         rule = "the balancer's connection row" if decision.kind == DecisionKind.BALANCER else "conntrack row"
     elif decision.kind == DecisionKind.DNAT:
         rule = f"DNAT rule of port {before.destination[1]}"
     else:
         rule = f"{decision.kind.upper()} rule"
-    return f"{rule}, translation: {_format_flow(before)} became {_format_flow(after)}"
+    return f"{rule}, translation: {came} became {_format_flow(after)}"
 
 
 def _format_flow(flow: Flow) -> str:

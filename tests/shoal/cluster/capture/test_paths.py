@@ -15,6 +15,7 @@ from shoal.node.model.address import parse_ip
 from shoal.node.model.capture import CapturedFrames, CapturePoint, FlowDecision, Outer
 from shoal.node.stack.translation.back_ends import BalancerBackendPool
 from shoal.node.stack.translation.balancer import Balancer
+from shoal.node.stack.translation.flow import Flow
 from shoal.node.stack.translation.translator import NatTable
 from shoal.node.wire import ethernet, icmp, ipv4, tcp
 from shoal.web.journal import ClusterEventJournal
@@ -80,6 +81,22 @@ def test_a_container_that_routes_is_passed():
     connection = follow(("node-1", batch(*near, *far)))
     assert connection.places() == ["node-1", "router", "web"]
     assert explain_hop(connection.request[2], {}) == "routed by router"
+
+
+@pytest.mark.parametrize(
+    ("server", "places", "reason"),
+    [
+        ("web", ["node-1", "docker-proxy", "web"], "docker-proxy: it relays"),
+        ("ingress-sbox", ["node-1", "ingress-sbox"], "DNAT rule of port 80, translation:"),
+    ],
+)
+def test_only_the_port_of_a_container_has_a_docker_proxy(server, places, reason):
+    goes = Flow(ipv4.PROTOCOL_TCP, (CLIENT, 40_000), (SERVER, 80))
+    relay = CapturedFrames(decisions=(FlowDecision(kind="proxy", before=b"", after=goes.packed),))
+    sent = seen(segment(tcp.SYN), "transmit host docker0", f"deliver {server} eth0")
+    connection = follow(("node-1", relay), ("node-1", sent))
+    assert connection.places() == places
+    assert explain_hop(connection.request[0], {}).startswith(reason)
 
 
 def test_broken_frames_do_not_stop_the_page():
