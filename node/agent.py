@@ -327,7 +327,7 @@ class Agent:
             self.tasks,
         )
         self.container_networks = ContainerNetworkConnector(
-            self.controller.find, self.container_records, self.instances, sandboxes, clock
+            self.controller.find, self.container_records, self.instances, sandboxes, self.balancers, clock
         )
 
     def _build_checker_state(self) -> None:

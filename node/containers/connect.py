@@ -17,6 +17,7 @@ from ..interfaces import Clock
 from ..model.container import ContainerRecord
 from ..model.network import EndpointSpec, NetworkRecord
 from ..model.times import format_rfc3339
+from ..networks.balancers import BalancerSandboxManager
 from ..networks.validate_endpoint import check_endpoint
 from .container_records import ContainerRecordStore
 from .instances import ContainerInstance, ContainerInstanceRegistry
@@ -36,6 +37,7 @@ class ContainerNetworkConnector:
     _records: ContainerRecordStore
     _instances: ContainerInstanceRegistry
     _sandboxes: SandboxBuilder
+    _balancers: BalancerSandboxManager
     _clock: Clock
 
     async def connect(self, network_term: str, term: str, spec: EndpointSpec) -> None:
@@ -67,9 +69,11 @@ class ContainerNetworkConnector:
         try:
             container = self._records.find(term)
         except NotFound:
-            if force:  # the reconciler removes any endpoint that a removed container has left
-                raise NotFound(f"endpoint {term} not found") from None
-            raise
+            if not force:
+                raise
+            # Only a balancer's endpoint is left: the reconciler removes those of removed containers.
+            await self._balancers.force_off(network, term)
+            return
         instance = self._instances.get_or_create(container)
         _check_not_removing(container, instance)
         async with instance.lock:

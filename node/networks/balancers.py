@@ -17,7 +17,7 @@ import random
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from ..errors import NodeError
+from ..errors import Forbidden, NodeError, NotFound
 from ..interfaces import Clock, Telemetry
 from ..model.address import parse_cidr
 from ..model.member import NodeRecord
@@ -61,6 +61,9 @@ class BalancerSandboxManager:
         """The latest backoff delay, by network id."""
         self._backing_off: set[str] = set()
         """Ids of the networks whose backoff has not expired yet."""
+        self._forced_off: set[str] = set()
+        """Ids of the networks from which the user has disconnected this node's balancer."""
+        self._changing = asyncio.Lock()
         self._swarm.listeners.append(self._on_store_changes)
 
     @property
@@ -89,7 +92,9 @@ class BalancerSandboxManager:
         self._backing_off.clear()
         while True:
             self._wakeup.clear()
-            for network, reason in (await self._sync_balancers()).items():
+            async with self._changing:
+                failures = await self._sync_balancers()
+            for network, reason in failures.items():
                 telemetry.emit("balancer.not_connected", node=self._node, reason=reason)
                 self._delay_next_connect_attempt(network, clock)
             await self._wakeup.wait()
@@ -111,12 +116,13 @@ class BalancerSandboxManager:
         Return an error message, keyed by network id, for each load balancer that could not be connected.
         """
         wanted, reasons = self._networks_needing_balancer(), {}
+        self._forced_off &= wanted.keys()
         for identity in self._pauses_s.keys() - wanted.keys():
             del self._pauses_s[identity]
         for identity in [network_id for network_id in self.running if network_id not in wanted]:
             await self._disconnect_balancer_sandbox(identity)
         for network in wanted.values():
-            if network.id not in self.running and network.id not in self._backing_off:
+            if network.id not in self.running and network.id not in self._backing_off | self._forced_off:
                 try:
                     await self._connect_balancer_sandbox(network)
                     self._pauses_s.pop(network.id, None)
@@ -126,8 +132,27 @@ class BalancerSandboxManager:
                 self.attempted.set()
         return reasons
 
+    async def force_off(self, network: NetworkRecord, name: str) -> None:
+        """Remove a balancer's endpoint by its name, for `docker network disconnect -f`. Raises NodeError.
+
+        As in Docker, it stays away until the node restarts, or needs the network anew (moby:
+        daemon/container_operations.go, ForceEndpointDelete).
+        """
+        async with self._changing:
+            for identity, running in self.running.items():
+                attached = running.attachments.get(network.name)
+                if attached is None or attached.endpoint.name != name:
+                    continue
+                if network.is_gateway_bridge:
+                    raise Forbidden(f"endpoint {name} belongs to the ingress network: remove that network")
+                self._forced_off.add(identity)
+                await self._disconnect_balancer_sandbox(identity)
+                return
+        raise NotFound(f"endpoint {name} not found")
+
     async def disconnect_all(self) -> None:
         """Disconnect all balancers, because the node is leaving the swarm."""
+        self._forced_off.clear()
         for identity in list(self.running):
             await self._disconnect_balancer_sandbox(identity)
 

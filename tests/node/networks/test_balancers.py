@@ -10,7 +10,7 @@ import pytest
 from shoal.node.model.network import INGRESS_SANDBOX, NetworkSpec, Subnet
 from shoal.node.state import keys
 from shoal.simulator.world import World
-from tests.node.services.asking import create
+from tests.node.services.asking import ask, create, published, refused
 from tests.shoal.simulator.play import overlay, play, run, settle, start, swarm_keys
 
 LEASE_S = 3.0
@@ -103,6 +103,64 @@ def test_the_ingress_network_is_removed_with_the_nodes_places_in_it() -> None:
             assert world.running_agent(node).endpoints.in_use == set()
 
     play(scenario)
+
+
+async def force_off(world: World, network: str) -> None:
+    """Disconnect each listed endpoint, as Ansible's docker_network does before it removes a network."""
+    for shown in (await containers(world, network)).values():
+        await ask(
+            world, "POST", f"/networks/{network}/disconnect", {"Container": shown["Name"], "Force": True}
+        )
+    await settle(world)
+
+
+def test_the_ingress_network_is_removed_after_its_endpoint_was_forced_off() -> None:
+    async def scenario(world: World) -> None:
+        for network, name, force, status in (
+            ("ingress", "ingress-endpoint", False, 404),
+            ("bridge", "ingress-endpoint", True, 404),
+            ("docker_gwbridge", "gateway_ingress-sbox", True, 403),
+        ):
+            body = {"Container": name, "Force": force}
+            assert (await refused(world, "POST", f"/networks/{network}/disconnect", body))[0] == status
+        await force_off(world, "ingress")
+        assert not await containers(world, "docker_gwbridge")
+        assert INGRESS_SANDBOX in await containers(world, "ingress", "node-2")
+        await ask(world, "DELETE", "/networks/ingress")
+        await ask(
+            world, "POST", "/networks/create", {"Name": "ingress", "Driver": "overlay", "Ingress": True}
+        )
+        await settle(world)
+        assert len(await ingress_addresses(world)) == 2
+
+    play(scenario, nodes=2)
+
+
+def test_a_balancer_that_was_forced_off_returns_with_its_node() -> None:
+    async def scenario(world: World) -> None:
+        await force_off(world, "ingress")
+        await create(world, "web", EndpointSpec=published(8080))
+        await settle(world, 5.0)
+        assert INGRESS_SANDBOX not in await containers(world, "ingress")
+        await world.stop("node-1")
+        await world.start("node-1")
+        await settle(world, 5.0)
+        assert INGRESS_SANDBOX in await containers(world, "ingress")
+
+    play(scenario, nodes=1)
+
+
+def test_the_balancer_of_an_overlay_can_be_forced_off_too() -> None:
+    async def scenario(world: World) -> None:
+        await overlay(world, "app")
+        template = {"ContainerSpec": {"Image": "nginx"}, "Networks": [{"Target": "app"}]}
+        await create(world, "web", TaskTemplate=template)
+        await settle(world, 3.0)
+        await ask(world, "POST", "/networks/app/disconnect", {"Container": "app-endpoint", "Force": True})
+        await settle(world)
+        assert "lb-app" not in await containers(world, "app")
+
+    play(scenario, nodes=1)
 
 
 def test_a_node_that_was_removed_stands_there_no_more() -> None:
