@@ -152,7 +152,7 @@ class ContainerExecManager:
             self._update_record(identity, running=False, exit_code=exit_code_for_start_error(error))
             raise
         self._running[identity] = task
-        self._update_record(identity, pid=task.pid)
+        self._update_record(identity, pid=task.machine_pid)
         self._tasks.start(self._wait_for_exit(container, identity, task, console), f"exec {identity[:12]}")
         return ExecTerminal(reader, task)
 

@@ -88,7 +88,7 @@ class ContainerSupervisor:
                 container = await self._records.save_inherited_hostname(container.id, running.hostname)
             container = await self._records.record_start(
                 container.id,
-                pid=instance.task.pid,
+                pid=instance.task.machine_pid,
                 ports=self._sandboxes.published_ports(container),
                 started=format_rfc3339(self._clock.wall()),
                 restarts=restarts,

@@ -16,6 +16,9 @@ Status = Literal["created", "running", "paused", "restarting", "removing", "exit
 WaitCondition = Literal["not-running", "next-exit", "removed"]
 HealthStatus = Literal["starting", "healthy", "unhealthy"]
 
+IMPOSSIBLE_PIDS = 5_000_000
+"""No process has a number from here on, because pid_max is at most 2**22 (proc(5))."""
+
 
 class HealthCheckResult(msgspec.Struct, frozen=True):
     """Holds the result of one health check (moby: api/types/container/health.go). Times are RFC 3339."""

@@ -18,7 +18,7 @@ from ..datapath.counters import Counters
 from ..errors import Failed, InvalidParameter, NodeError
 from ..interfaces import Clock
 from ..model import times
-from ..model.container import ContainerRecord, ContainerSpec, DockerTopRow, ExecSpec
+from ..model.container import IMPOSSIBLE_PIDS, ContainerRecord, ContainerSpec, DockerTopRow, ExecSpec
 from ..model.mount import MountPoint
 from ..model.output import STDERR, STDOUT
 from ..runtime import capabilities, users
@@ -71,6 +71,11 @@ class SimulatedTask:
     def pid(self) -> int:
         """The program's PID as seen from the emulated host, rather than from inside the container."""
         return self.userland.pid_base + self.process.pid
+
+    @property
+    def machine_pid(self) -> int:
+        """The same as ``pid``, which no process of the real machine can have."""
+        return self.pid
 
     @property
     def user(self) -> User:
@@ -207,7 +212,7 @@ class SimulatedTask:
             DockerTopRow(
                 user=self.userland.user_name_of(entry),
                 pid=base + entry.pid,
-                parent=base + entry.parent if entry.parent else 1,
+                parent=base + entry.parent,
                 started_s=entry.started_s,
                 command=entry.command,
                 terminal="pts/0" if entry.terminal else "?",
@@ -322,7 +327,7 @@ class SimulatedRuntime:
             rng=self._rng,
             hostname=program.hostname,
             files=files,
-            pid_base=self._rng.randrange(2_000, 4_000_000),
+            pid_base=IMPOSSIBLE_PIDS + self._rng.randrange(2_000, 4_000_000),
             programs=self._programs,
             capabilities=capabilities.effective_capabilities(spec.host_config),
             report_gap=partial(self.report_gap, container),

@@ -160,7 +160,11 @@ class Task(Protocol):
 
     @property
     def pid(self) -> int:
-        """The program's PID as seen from outside its container."""
+        """The program's PID on its emulated host."""
+
+    @property
+    def machine_pid(self) -> int:
+        """The PID that users see: the program's on the real machine, or one that no process can have."""
 
     @property
     def user(self) -> User:

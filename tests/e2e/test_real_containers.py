@@ -188,6 +188,23 @@ def test_files_go_into_a_volume_before_the_first_start(real: Docker, tmp_path: P
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("terminal", [(), ("-t",)])
+def test_pids_are_those_of_the_machine(real: Docker, terminal: tuple[str, ...]) -> None:
+    many = "for n in $(seq 70); do sleep 4321 & done; exec sleep 4322"  # more than one message has pidfds
+    real("node-1", "run", "-d", *terminal, "--name", "e2e-pids", "host", "sh", "-c", many)
+
+    def commands() -> dict[str, bytes]:
+        pids = real("node-1", "top", "e2e-pids", "-o", "pid").out.split()[1:]
+        return {pid: Path(f"/proc/{pid}/cmdline").read_bytes() for pid in pids}
+
+    wait_until(lambda: "sleep 4322" in real("node-1", "top", "e2e-pids").out, "the main program")
+    main = real("node-1", "inspect", "-f", "{{.State.Pid}}", "e2e-pids").out.strip()
+    assert commands()[main] == b"sleep\x004322\x00"
+    assert sum(b"4321" in command for command in commands().values()) == 70
+    real("node-1", "rm", "-f", "e2e-pids")
+
+
+@pytest.mark.long
 def test_a_container_can_see_all_programs_of_its_host(real: Docker) -> None:
     real("node-1", "run", "-d", "--name", "e2e-seen", "host", "sleep", "1234")
     assert "sleep 1234" in says(real, "ps ax", "--pid", "host")

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from ...model import host_resources
 from ...model.network import NetworkRecord
-from ...model.service import ConfigRecord, ServiceRecord, TaskStatus, UpdateStatus
+from ...model.service import RANK, ConfigRecord, ServiceRecord, TaskStatus, UpdateStatus
 from ...services.shared_files import SharedFile
 from ...services.task_list import TaskCounts, TaskDetails, TaskNetworkAttachment
 from ...state.vni import VNI_OPTION
@@ -116,7 +116,8 @@ def _task_status_json(status: TaskStatus) -> dict[str, Any]:
     if status.container:
         shape["ContainerStatus"] = {
             "ContainerID": status.container,
-            "PID": status.pid,
+            # A manager can end a task without its host, and the number may be another process's by now.
+            "PID": status.pid if RANK[status.state] <= RANK["running"] else 0,
             "ExitCode": status.exit_code,
         }
     return shape | {"PortStatus": {"Ports": status.ports} if status.ports else {}}

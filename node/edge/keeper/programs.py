@@ -189,7 +189,7 @@ class ContainerProcessManager:
         with open(f"{base}.pid") as file:
             process = int(file.read())
         os.unlink(f"{base}.pid")
-        start.reply.send(process, terminal)
+        start.reply.send(process, [*terminal, *open_pidfds([process]).values()])
         if process in self._ended:
             self._report_exit(start.name, *self._ended.pop(process))
         else:
@@ -293,6 +293,15 @@ def _send_signal_to(chosen: list[int], number: int) -> None:
 def all_pids() -> list[int]:
     """Return the PIDs of all containers' processes, and the keeper's own."""
     return sorted(int(name) for name in os.listdir("/proc") if name.isdecimal())
+
+
+def open_pidfds(pids: Sequence[int]) -> dict[int, int]:
+    """Return a pidfd for each process that still exists. It names the process in any PID namespace."""
+    opened = {}
+    for pid in pids:
+        with contextlib.suppress(OSError):
+            opened[pid] = syscalls.pidfd_open(pid)
+    return opened
 
 
 def container_pids(process: int) -> list[int]:

@@ -20,7 +20,13 @@ from .interfaces import open_packet_sockets
 from .messages import ReplySender
 from .mirrors import NetworkDeviceSpec
 from .networks import InterfaceSpec, NetworkNamespaceManager
-from .programs import ContainerProcessManager, docker_top_rows, has_signal_handler, kill_leftover_processes
+from .programs import (
+    ContainerProcessManager,
+    docker_top_rows,
+    has_signal_handler,
+    kill_leftover_processes,
+    open_pidfds,
+)
 
 
 class NetworkRequestHandlers:
@@ -269,3 +275,8 @@ class ProgramRequestHandlers:
     def processes(self, reply: ReplySender[list[dict[str, Any]]], pid: int) -> None:
         """List the processes of a container."""
         reply.send(docker_top_rows(pid))
+
+    def open_pidfds(self, reply: ReplySender[list[int]], pids: list[int]) -> None:
+        """Reply with those of the PIDs whose processes exist, and with a pidfd for each."""
+        opened = open_pidfds(pids)
+        reply.send([*opened], [*opened.values()])

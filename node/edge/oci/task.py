@@ -35,6 +35,7 @@ from .bundle import build_oci_user_section, capability_sets, merge_environment
 from .confinement import allowed_capabilities
 from .limitations import require_existing_user
 from .machine import MachineProperties
+from .machine_pids import find_machine_pids, take_machine_pid
 from .streams import copy_output, drain_pipe, write_input
 
 OUTPUT_S = 2.0
@@ -65,7 +66,7 @@ class RealContainerProcess:
         self.paused = False
         self.out_of_memory = False
         self.ended_cpu_s = 0.0
-        self.pid = 0
+        self.pid = self.machine_pid = 0
         self._keeper = keeper
         self._name = name
         self._directory = directory
@@ -128,8 +129,9 @@ class RealContainerProcess:
         finally:
             for fd in theirs:
                 os.close(fd)
+        terminal = opened.pop(0) if tty else -1
+        self.machine_pid = take_machine_pid(self.pid, opened[0] if opened else None)
         if tty:
-            (terminal,) = opened
             os.set_blocking(terminal, False)
             self._input = os.dup(terminal)
             console.pipes[terminal] = partial(drain_pipe, terminal, STDOUT, console)
@@ -250,8 +252,11 @@ class RealContainerProcess:
     async def list_processes(self) -> list[DockerTopRow]:
         try:
             rows = await self._keeper.run_request(ProgramRequestHandlers.processes, pid=self.pid)
+            pids = sorted({row[key] for row in rows for key in ("pid", "parent")})
+            shown = await find_machine_pids(self._keeper, pids)
         except KeeperError:
             return []
+        rows = [row | {"pid": shown[row["pid"]], "parent": shown[row["parent"]]} for row in rows]
         if own := of_container(self._directory):
             inside = {"0": str(own.uid), str(ROOT_STAND_IN): "0"}
             rows = [row | {"user": inside.get(row["user"], row["user"])} for row in rows]
