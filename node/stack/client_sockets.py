@@ -21,7 +21,7 @@ PING_PAYLOAD = bytes(56)
 
 
 class NoSocket(Exception):
-    """No socket could be opened in the container. That says nothing about the network."""
+    """A socket or a file of the container could not be opened. That says nothing about the network."""
 
 
 class DatagramSocket(Protocol):

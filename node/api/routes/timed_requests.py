@@ -13,6 +13,8 @@ from typing import Any
 
 import msgspec
 
+from shoal.decoding import prepared
+
 from ...model.container import ContainerRecord
 from ...model.output import STDOUT, Output
 from ...model.timed_request import TimedRequest, TimedResult
@@ -82,7 +84,7 @@ class _Session:
             while len(rest) <= OBJECT_BYTES_MAX and (data := await caller.read()):
                 *lines, rest = (rest + data).split(b"\n")
                 for line in lines:
-                    request = msgspec.json.decode(line, type=TimedRequest)
+                    request = msgspec.json.decode(line, type=prepared(TimedRequest))
                     await self._free.acquire()
                     self._tasks.start(self._send(request), "timed request")
                     # One in each turn of the loop: a node that is behind starts late, and still times truly.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
+import time
 from collections import defaultdict
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -20,6 +21,8 @@ from .name_sockets import DATAGRAM_BYTES_MAX
 BATCH = 16
 """How many sockets of a kind the keeper opens at once. A call to it takes longer than a fast request."""
 FILE_BYTES_MAX = 1 << 20
+FILE_FRESH_S = 0.05
+"""How long the text of a file is reused. Reading it for each request would take a tenth of the time."""
 
 SocketKind = tuple[int, int, int]
 """The type, the family and the protocol."""
@@ -43,14 +46,19 @@ class KernelClientSockets:
         self._etc, self._open_sockets = etc, open_sockets
         self._stock = defaultdict[SocketKind, list[socket.socket]](list)
         self._refills: dict[SocketKind, asyncio.Task[bool]] = {}
+        self._files: dict[str, tuple[str, float]] = {}
+        """The text of each file, and when it was read."""
         self._is_closed = False
 
     def read_file(self, path: str) -> str:
-        try:
-            with (self._etc / Path(path).name).open("rb") as file:
-                return file.read(FILE_BYTES_MAX).decode(errors="replace")
-        except OSError as error:
-            raise NoSocket(str(error)) from None
+        now = time.monotonic()
+        if path not in self._files or now - self._files[path][1] > FILE_FRESH_S:
+            try:
+                with (self._etc / Path(path).name).open("rb") as file:
+                    self._files[path] = file.read(FILE_BYTES_MAX).decode(errors="replace"), now
+            except OSError as error:
+                raise NoSocket(str(error)) from None
+        return self._files[path][0]
 
     async def prepare(self) -> None:
         await asyncio.wait([self._start_refill(kind) for kind in (TCP, UDP, PING)])

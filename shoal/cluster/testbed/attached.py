@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 from typing import cast
+from urllib.parse import quote
 
 from shoal.scenario.worlds.channel import ExecStreams
 from shoal.scenario.worlds.engine_api import CommandNotStarted
@@ -15,11 +16,20 @@ START = (
 )
 
 
-async def attach(socket_path: Path, path: str) -> ExecStreams:
-    """Post to a route that takes over the connection; return a channel to its input and output.
+async def start_exec(socket_path: Path, identity: str) -> ExecStreams:
+    """Start the exec with the id ``identity``; return a channel to its stdin and output.
 
     Raises CommandNotStarted.
     """
+    return await _attach(socket_path, f"/exec/{identity}/start?systemerr=1")
+
+
+async def open_requests(socket_path: Path, container: str) -> ExecStreams:
+    """Return a channel for requests that the node sends from a container. Raises CommandNotStarted."""
+    return await _attach(socket_path, f"/containers/{quote(container)}/shoal-requests")
+
+
+async def _attach(socket_path: Path, path: str) -> ExecStreams:
     try:
         transport, stream = await asyncio.get_running_loop().create_unix_connection(
             _ExecStreamProtocol, str(socket_path)

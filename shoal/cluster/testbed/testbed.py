@@ -15,7 +15,6 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from types import TracebackType
 from typing import TypeVar
-from urllib.parse import quote
 
 from shoal.cluster.connections import connect_store
 from shoal.cluster.engine_client import TIMED_OUT, EngineApiError, EngineClient
@@ -66,8 +65,7 @@ class LiveTestbed:
     Use it as an async context manager, which undoes the changes on exit. Raises ClusterError.
     """
 
-    world, can_stall = "live", True
-    has_virtual_time = False
+    world, can_stall, has_virtual_time = "live", True, False
     avoids_polling, mounts_real_files = False, True
     load = staticmethod(timeouts.load)
 
@@ -100,7 +98,6 @@ class LiveTestbed:
         self._faults = {node: self._new_fault_tracker(node) for node in self._clients}
         self._unfinished: list[str] = []
         """The nodes killed with unfinished syncs, until ``collect_new_node_crashes`` reports them."""
-        self._lost_members = False
         self.is_node_idle = idle_nodes.IdleNodeCheck(cluster)
         self._one_by_one = ThreadPoolExecutor(max_workers=1)
         self._output = LiveOutputCollector(self.hosts, is_timed=times_output)
@@ -117,7 +114,7 @@ class LiveTestbed:
         self._threads = ThreadPoolExecutor(REQUESTS_MAX)
         self.crash_logs = NodeCrashLogScanner(cluster, is_new=is_new, hosts=self.hosts)
         self._keeps, self._follows, self._observes = keeps, follows, observes
-        self._observers, self._follows_calls = ClusterPacketMonitor(self), False
+        self._observers, self._follows_calls, self._lost_members = ClusterPacketMonitor(self), False, False
         self._changes = UndoableApiClient(self._send_api_request)
         self.project = ""
         """The Compose project whose new containers belong to this run."""
@@ -329,12 +326,10 @@ class LiveTestbed:
         self, node: str, container: str, command: tuple[str, ...]
     ) -> ExecStreams:
         created = await self._send_api_request(node, *interactive_exec_request(container, command))
-        identity = parse_exec_id(created, container)
-        return await attached.attach(self.configs[node].socket_path, f"/exec/{identity}/start?systemerr=1")
+        return await attached.start_exec(self.configs[node].socket_path, parse_exec_id(created, container))
 
     async def open_requests(self, node: str, container: str) -> ExecStreams:
-        path = f"/containers/{quote(container)}/shoal-requests"
-        return await attached.attach(self.configs[node].socket_path, path)
+        return await attached.open_requests(self.configs[node].socket_path, container)
 
     def connect_tunnel(self, node: str, container: str, tunnel: socket.socket, host: str, port: int) -> None:
         tunnels.connect_tunnel(self.configs[node].socket_path, container, tunnel, host, port)

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from shoal.decoding import prepared
 from shoal.machine import timeouts
 from shoal.node.model.timed_request import TimedRequest, TimedResult
 from shoal.node.tasks import TaskScope
@@ -27,7 +28,7 @@ from shoal.scenario.worlds.testbed import Outcome, Testbed
 BEHIND_S = 0.25
 """A host that begins a request this much later than it was asked to cannot keep up."""
 IDLE_S = 3600.0
-_RESULT = msgspec.json.Decoder(TimedResult)
+_RESULT = msgspec.json.Decoder(prepared(TimedResult))
 
 
 class SentRequest(NamedTuple):

@@ -144,7 +144,8 @@ def test_a_host_gets_the_outcomes_that_commands_get(crun, namespaces, tmp_path, 
     def outcomes():
         slow = {"every": "1h", "timeout": "3s", "may_lose": 9}
         result = play_live(tmp_path, [entry | slow for entry in entries], lasts="5s")
-        assert len(samples := result.samples) == len(entries), result.verdict
+        samples = result.samples
+        assert len(samples) == len(entries), result.verdict
         return {
             str(entries[one.traffic]): (one.ok, one.status, one.cause, digest_of_report("", one.said))
             for one in samples
