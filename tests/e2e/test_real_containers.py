@@ -197,7 +197,7 @@ def test_pids_are_those_of_the_machine(real: Docker, terminal: tuple[str, ...]) 
         pids = real("node-1", "top", "e2e-pids", "-o", "pid").out.split()[1:]
         return {pid: Path(f"/proc/{pid}/cmdline").read_bytes() for pid in pids}
 
-    wait_until(lambda: "sleep 4322" in real("node-1", "top", "e2e-pids").out, "the main program")
+    wait_until(lambda: "seq" not in real("node-1", "top", "e2e-pids").out)
     main = real("node-1", "inspect", "-f", "{{.State.Pid}}", "e2e-pids").out.strip()
     assert commands()[main] == b"sleep\x004322\x00"
     assert sum(b"4321" in command for command in commands().values()) == 70

@@ -58,14 +58,19 @@ class RequestSender:
         self._opening = asyncio.Lock()
         self.uses_commands = testbed.world == "simulated"
         """Whether all further requests are commands in the container."""
-        self.is_strained = False
-        """Whether the latest request was a real process, or found its host behind."""
+        self._ran_process = False
+        self._behind_until = 0.0
+
+    @property
+    def is_strained(self) -> bool:
+        """Whether the latest request was a real process, or the host has just been behind."""
+        return self._ran_process or self._testbed.now() < self._behind_until
 
     async def send(self) -> SentRequest:
         """Send one request, and wait for its end."""
         if not self.uses_commands and (sent := await self._send_by_host()):
             return sent
-        self.is_strained = self._testbed.world != "simulated"
+        self._ran_process = self._testbed.world != "simulated"
         at = self._testbed.now()
         return self._ended_now(await self._run_command(), at)
 
@@ -103,7 +108,9 @@ class RequestSender:
             return None
         # The hosts of a scenario run on this machine, and so share its monotonic clock.
         waited_s = max(0.0, min(result.began, time.monotonic() - result.took_s) - asked)
-        self.is_strained = waited_s > BEHIND_S
+        self._ran_process = False
+        if waited_s > BEHIND_S:
+            self._behind_until = max(self._behind_until, at + waited_s + BEHIND_S)
         return SentRequest(self._outcome_of(result), at + waited_s, result.took_s)
 
     async def _open_channel(self, node: str) -> _Channel:
