@@ -23,10 +23,10 @@ from .chaos.container_ports import ContainerFaultInterceptor
 from .chaos.control import FaultyControlChannel
 from .chaos.cut_peers import follow_cut_peers
 from .chaos.failpoints import apply_dns_faults, apply_published_port_faults, apply_stale_entry_faults
-from .chaos.fast_path_policy import FastPathPolicy
+from .chaos.fast_path_policy import FastPathPolicy, TranslatingHost
 from .chaos.kinds import Plane
 from .chaos.lan_link import FaultyLanLink
-from .chaos.outside import FaultyPortPublisher, FaultyTelemetry
+from .chaos.outside import FaultyTelemetry
 from .chaos.places import ContainerLocator
 from .chaos.store import FaultyStore
 from .chaos.table import FaultTable
@@ -73,6 +73,7 @@ from .images.transfers import ImageTransferManager
 from .interfaces import Channel
 from .internet.egress import set_up_internet_access
 from .internet.notices import NoInternetNotifier
+from .internet.uplink import LanUplink
 from .model.container import ContainerRecord
 from .model.times import format_rfc3339
 from .networks import bootstrap
@@ -94,6 +95,8 @@ from .observe.status import InvariantStateReader, NodeStatusReader
 from .observe.system import SystemInfoProvider, describe_host
 from .plugins.compensations import PluginUndoLog
 from .plugins.plugin import PluginTable
+from .real_machine.handover import Balancers
+from .real_machine.publisher import LanPortPublisher
 from .runtime.console import Console
 from .runtime.runtime import Runtime
 from .services.access_limits import (
@@ -158,9 +161,6 @@ class Agent:
             deps.control, self.faults, deps.clock, self.address_book.node_at_control_address
         )
         self.calls = wrap.control(TimedControlRpcTransport(calls, self.call_times))
-        self.outside = FaultyPortPublisher(
-            AccessLimitedPortPublisher(deps.outside, self.own, self.swarm_cache), self.faults, deps.clock
-        )
         self.peers = PeerReachability(
             self.config.name, self.swarm_cache, self.calls, deps.clock, self.telemetry
         )
@@ -280,10 +280,12 @@ class Agent:
         self.layers = WritableLayerStore(deps.own, clock, self.tasks)
         self.simulated = self.deps.new_simulated_runtime(clock, rng, self.counters, self.tasks.report_failure)
         self.simulated.clock_of = clock.clock_for_container
-        runtimes = Runtimes(*_create_real_program_runtimes(self), self.simulated)
-        self.instances = instances = ContainerInstanceRegistry(records, self.layers, runtimes, clock)
         is_live = deps.new_runtime is not None
         self.machine.host.stack.tcp.sends_super_frames = self.simulated.sends_super_frames = is_live
+        uplink = LanUplink(self.config, self.machine, FaultyLanLink(self.faults, deps.clock, self.counters))
+        self.outside = _build_port_publisher(self, uplink)
+        runtimes = Runtimes(*_create_real_program_runtimes(self), self.simulated)
+        self.instances = instances = ContainerInstanceRegistry(records, self.layers, runtimes, clock)
         self.port_mapper = PortMapper(self.machine, self.outside, self.drivers, clock, self.tasks)
         self.sandboxes = sandboxes = SandboxBuilder(
             self.host,
@@ -322,7 +324,7 @@ class Agent:
             self.config,
             deps.internet,
             self.machine,
-            FaultyLanLink(self.faults, deps.clock),
+            uplink,
             NoInternetNotifier(instances, self.execs),
             self.tasks,
         )
@@ -476,11 +478,28 @@ class Agent:
         if not graceful:
             kill_containers(self.instances)
         self.balancers.close()
+        self.outside.close()
         self.host.close()
 
     def _report_task_failure(self, name: str, error: BaseException) -> None:
         """Report a task that ended with an unexpected exception: a bug."""
         self.deps.telemetry.emit("node.bug", **exception_event_fields({"message": name, "exception": error}))
+
+
+def _build_port_publisher(agent: Agent, uplink: LanUplink) -> LanPortPublisher:
+    services = agent.reconciler.services
+    publisher = LanPortPublisher(
+        agent.config,
+        agent.machine,
+        uplink,
+        AccessLimitedPortPublisher(agent.deps.outside, agent.own, agent.swarm_cache),
+        agent.tasks,
+        Balancers(
+            services.balancing.values, lambda: agent.faults.clock_rate_and_offset(agent.deps.clock.now()).rate
+        ),
+    )
+    services.on_ingress_tasks_changed = publisher.handover.on_servers_changed
+    return publisher
 
 
 def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
@@ -492,6 +511,8 @@ def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
         agent.switchboard, agent.faults, agent.container_faults, deps.clock, agent.address_book, address
     )
     fast_path_policy.balancers = agent.reconciler.services.balancing.values
+    uplink, handover = agent.outside.uplink, agent.outside.handover
+    fast_path_policy.host = TranslatingHost(agent.machine, uplink.port, uplink.link, handover.list_offers)
     agent.reconciler.on_tunnels_changed = fast_path_policy.notify_listeners
     changes = agent.ineffective_changes
     cuts = ControlPlaneCuts(

@@ -13,7 +13,6 @@ from ..interfaces import Clock
 from ..model.address import format_ip
 from ..model.failpoint import OPEN, PacketFaultEffect
 from ..wire.ipv4 import Packet
-from .connections import PacketConntrackState
 from .effects import CombinedFaultEffect
 from .faults import Direction, TrafficAttributes
 from .kinds import Mode, Plane
@@ -50,9 +49,9 @@ def apply_published_port_faults(
     if table.is_empty:
         table.connections.record_new_connection(tracked, now)
         return OPEN
-    treatment = fault_effects_at_published_port(
-        table, now, tracked, node_at_lan_address(format_ip(packet.source))
-    )
+    peer = node_at_lan_address(format_ip(packet.source))
+    traffic = TrafficAttributes(Plane.PORTS, Direction.INCOMING, peer, tracked=tracked)
+    treatment = table.apply_to_traffic(traffic, now)
     if treatment.mode is Mode.DROP:
         return LOST
     return REFUSED if treatment.mode is Mode.REJECT else OPEN
@@ -70,11 +69,3 @@ def apply_stale_entry_faults(table: FaultTable, clock: Clock, plane: Plane) -> P
         if table.apply_to_traffic(TrafficAttributes(plane, Direction.OUTGOING), clock.now()).mode is None
         else LOST
     )
-
-
-def fault_effects_at_published_port(
-    table: FaultTable, now: float, tracked: PacketConntrackState | None, peer: str = ""
-) -> CombinedFaultEffect:
-    """Return the effect of the active faults on a packet or connection that arrives at a published port."""
-    traffic = TrafficAttributes(Plane.PORTS, Direction.INCOMING, peer, tracked=tracked)
-    return table.apply_to_traffic(traffic, now)

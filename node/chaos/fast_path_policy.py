@@ -8,6 +8,8 @@ Containers on the same network segment may use it, with these exceptions:
   the kernel applies itself. While there is any observer, the switchboard applies even plain loss, so that
   the observer sees the drops.
 - Traffic on bridges and to other nodes may not use it while the host's kernel forwards (node/host_kernel).
+- The host's NAT may not use it during a fault on published ports, and the real machine not during a fault on
+  its link.
 - The kernel does not encrypt. On an encrypted overlay it connects only hosts that encrypt with the same key.
 
 The result depends only on the node's current state. Listeners are notified when observers or faults change,
@@ -19,21 +21,24 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cache
+from functools import partial
 from typing import NamedTuple
 
 from ..datapath.drops import DropReason
-from ..datapath.segment import Segment
+from ..datapath.segment import Port, Segment
 from ..datapath.switchboard import Switchboard
+from ..drivers.machine import HostNetworkHardware
 from ..interfaces import Channel, Clock, Timer
-from ..stack.balancing_sandbox import INTERFACE, LoadBalancerSandbox
-from ..stack.translation.balancer import TrackedConnection
+from ..stack.balancing_sandbox import LoadBalancerSandbox
+from ..swarm.address_book import LAN
 from .applier import FaultApplier
 from .connections import ConnectionTracker, FlowId
 from .container_ports import ContainerFaultInterceptor
 from .faults import Direction, IpProtocol, TrafficAttributes, is_plain_loss
-from .kinds import Plane
+from .kinds import PLANE_OF, Plane
+from .lan_link import FaultyLanLink
 from .table import FaultTable
+from .translations import LocatedTranslation, RouterSideFinder, Translation
 from .underlay import NodeAndNetworkNameLookup
 
 
@@ -48,18 +53,14 @@ class LinkLossRates(NamedTuple):
     incoming: tuple[tuple[int, float], ...]
 
 
-class OffloadedConnection(NamedTuple):
-    """A load-balanced connection that the kernel should forward instead of the switchboard.
+class TranslatingHost(NamedTuple):
+    """The parts of a host whose NAT the fast path can apply."""
 
-    ``segment`` names its Ethernet segment, and ``task_node`` is the node that runs the chosen task.
-    """
-
-    sandbox: LoadBalancerSandbox
-    connection: TrackedConnection
-    segment: str
-    task_node: str
-    macs: tuple[bytes, bytes, bytes]
-    """The MAC addresses of the client, the balancer and the task."""
+    machine: HostNetworkHardware
+    uplink: Port
+    link: FaultyLanLink
+    list_offers: Callable[[], Iterable[list[Translation]]]
+    """Returns the translations of each port whose connections the fast path may open."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,11 +76,17 @@ class FastPathAllowlist:
     """By segment: the nodes with which its ports may exchange frames."""
     lossy: Mapping[tuple[str, str], LinkLossRates] = field(default_factory=dict)
     """The losses by segment and peer node. These peers are allowed only if the kernel applies the losses."""
+    has_host_nat: bool = False
+    """Whether the kernel may apply the host's NAT."""
 
     def allows_more_peers_than(self, earlier: FastPathAllowlist) -> bool:
         """Return whether this allowlist permits traffic to a peer that the ``earlier`` one did not."""
         more = (set(now) - set(earlier.nodes.get(segment, ())) for segment, now in self.nodes.items())
-        return any(more) or not self.lossy.keys() <= earlier.lossy.keys()
+        return (
+            any(more)
+            or self.has_host_nat > earlier.has_host_nat
+            or not self.lossy.keys() <= earlier.lossy.keys()
+        )
 
 
 NONE = FastPathAllowlist()
@@ -103,6 +110,7 @@ class FastPathPolicy:
         self.listeners: list[Callable[[], None]] = []
         self.balancers: Callable[[], Iterable[LoadBalancerSandbox]] = tuple
         """Returns the node's load balancers."""
+        self.host: TranslatingHost | None = None
         self._end: Timer | None = None
         self.allows_tunnels = True
         """Whether traffic to and from other nodes may use the fast path at all."""
@@ -164,41 +172,49 @@ class FastPathPolicy:
     def register_callbacks(
         self, catch_up: Callable[[], None], offloads_changed: Callable[[], None] | None
     ) -> None:
-        """Register the fast path's callbacks with the fault table and the existing balancers.
+        """Register the fast path's callbacks with the fault table, the host and the existing balancers.
 
-        ``catch_up`` fetches the kernel's loss counters. ``offloads_changed`` is called when a balancer
+        ``catch_up`` fetches the kernel's loss counters. ``offloads_changed`` is called when a router
         changes which of its connections the kernel should forward.
         """
         self._faults.catch_up = catch_up
+        if self._board.observers.need_all or self._of_containers.calls.readers.attached:
+            offloads_changed = None  # no connection could leave the switchboard
         for sandbox in self.balancers():
-            sandbox.balancer.offloads_changed = offloads_changed
+            sandbox.balancer.offloads.on_change = offloads_changed
+        if self.host is not None:
+            self.host.machine.firewall.translator.offloads.on_change = offloads_changed
 
-    def connections_to_offload(self) -> Iterator[OffloadedConnection]:
-        """Yield the load-balanced connections that the balancers want the kernel to forward.
+    def list_translations(self, permission: FastPathAllowlist) -> Iterator[LocatedTranslation]:
+        """Yield the translations that the node's routers want the kernel to apply.
 
-        The caller must still check that their traffic is allowed on the fast path.
+        The caller must still check that their links are allowed on the fast path.
         """
+        finder = RouterSideFinder(self._board, self._locate_mac)
         for sandbox in self.balancers():
-            if not sandbox.balancer.offloaded:
-                continue
-            own, mac_of = sandbox.stack.interfaces[INTERFACE].mac, cache(sandbox.mac_of)
-            segment = next(
-                (candidate for candidate in self._board.segments.values() if own in candidate.bridge.static),
-                None,
-            )
-            for connection in list(sandbox.balancer.offloaded):
-                client, task = mac_of(connection.original.source[0]), mac_of(connection.reply.source[0])
-                if segment is not None and client is not None and task is not None:
-                    node = self._node_address_of_mac(segment, task)
-                    yield OffloadedConnection(
-                        sandbox,
-                        connection,
-                        self._cluster_wide_segment_name(segment),
-                        node,
-                        (client, own, task),
-                    )
+            balancer, now = sandbox.balancer, sandbox.clock.now()
+            for connection in list(balancer.offloads.connections):
+                if located := finder.locate(Translation(sandbox, connection.original, connection.reply)):
+                    keep_alive = partial(balancer.extend_connection_timeout, connection, now=now)
+                    yield located._replace(keep_alive=keep_alive)
                 else:
-                    sandbox.balancer.remove_from_fast_path(connection)
+                    balancer.offloads.remove(connection)
+        if self.host is None or not permission.has_host_nat:
+            return
+        host, nat = self.host.machine.host, self.host.machine.firewall.translator
+        for row in list(nat.offloads.connections):
+            if row.other is not None and (
+                located := finder.locate(Translation(host, row.flow, row.other.flow))
+            ):
+                yield located._replace(
+                    keep_alive=partial(nat.extend_connection_timeout, row, now=host.clock.now())
+                )
+            else:
+                nat.offloads.remove(row)
+        for offer in self.host.list_offers():
+            # With some tasks missing, the kernel would give their share to the others.
+            if len(found := list(filter(None, map(finder.locate, offer)))) == len(offer):
+                yield from found
 
     def current_allowlist(self) -> FastPathAllowlist:
         """Return the ports and peers that may use the fast path now."""
@@ -207,7 +223,7 @@ class FastPathPolicy:
         ports, nodes, lossy, disturbed = {}, {}, {}, self._of_containers.ports_subject_to_faults()
         for segment in self._board.segments.values():
             if segment.vtep is not None and segment.vtep.flood:
-                continue  # the hosts' LAN, where the switchboard must see frames to learn addresses
+                continue  # the hosts' LAN: only NAT crosses it, because its switches must learn addresses
             name = self._cluster_wide_segment_name(segment)
             for port in segment.bridge.ports.values():
                 has_parent = port.macvlan is not None or port.ipvlan is not None
@@ -223,7 +239,31 @@ class FastPathPolicy:
                     elif (losses := self._loss_rates_for_kernel(segment, outgoing, incoming)) is not None:
                         lossy[name, peer] = losses
             nodes[name] = tuple(fault_free)
-        return FastPathAllowlist(ports, nodes, lossy)
+        if self.host is None or not self.allows_tunnels or self._has_fault_on_ports():
+            return FastPathAllowlist(ports, nodes, lossy)
+        lan, uplink = self.host.machine.lan, self.host.uplink
+        assert lan.vtep is not None, "the LAN joins the hosts"
+        nodes[LAN] = tuple(peer for peer in lan.vtep.peers if not any(self._faults_on_link(lan, peer)))
+        if uplink.segment is not None and not self.host.link.disturbs_real_machine():
+            name, _ = self._locate_mac(lan, uplink.mac)
+            ports[uplink.name], nodes[name] = (name, uplink.mac), ()
+        return FastPathAllowlist(ports, nodes, lossy, has_host_nat=True)
+
+    def _has_fault_on_ports(self) -> bool:
+        in_force = self._faults.list_active_faults(self._clock.now())
+        return any(Plane.PORTS in active.fault.scope.planes for active in in_force)
+
+    def _locate_mac(self, segment: Segment, mac: bytes) -> tuple[str, str]:
+        """Return the cluster-wide name of the segment on which a MAC address is, and its node, or ""."""
+        if self.host is None or segment is not self.host.machine.lan:
+            return self._cluster_wide_segment_name(segment), self._node_address_of_mac(segment, mac)
+        if mac == self.host.uplink.mac:  # all hosts have an uplink with this address
+            return f"{self.address} uplink", self.address
+        assert segment.vtep is not None, "the LAN joins the hosts"
+        now = self.host.machine.host.clock.now()
+        return LAN, self._node_address_of_mac(segment, mac) or segment.vtep.addresses.find_destination(
+            mac, now
+        ) or ""
 
     def destination_node_address(self, port_name: str, mac: bytes) -> str:
         """Return the underlay address of the node to which a port's frames for ``mac`` go; "" if none."""
@@ -239,6 +279,8 @@ class FastPathPolicy:
 
     def _cluster_wide_segment_name(self, segment: Segment) -> str:
         vtep, ring = segment.vtep, self._board.encryption.ring
+        if segment.channel is not Channel.DATA:
+            return segment.id  # a VLAN, whose VNI an overlay may have too
         if vtep is not None and not vtep.is_encrypted:
             return f"vni {vtep.vni}"
         if vtep is not None and ring is not None:
@@ -266,13 +308,17 @@ class FastPathPolicy:
         vni = segment.vtep.vni
         node, network = (
             self._names.node_at_underlay_address(address),
-            self._names.network_name_for_vni(Channel.DATA, vni),
+            self._names.network_name_for_vni(segment.channel, vni),
         )
         is_esp = segment.vtep.is_encrypted
+        protocol: IpProtocol | None
         protocol, ports = (IpProtocol.ESP, ()) if is_esp else (IpProtocol.UDP, (self._board.data_port,))
+        if segment.channel is not Channel.DATA:
+            protocol, ports = None, ()
+        plane = PLANE_OF[segment.channel]
         ways = [
             TrafficAttributes(
-                Plane.DATA, direction, node, 0, network, vni, None, self._faults.node, (), (), protocol, ports
+                plane, direction, node, 0, network, vni, None, self._faults.node, (), (), protocol, ports
             )
             for direction in (Direction.OUTGOING, Direction.INCOMING)
         ]

@@ -106,6 +106,8 @@ class Scope:
 
     See ``selects_containers_and_peers``.
     """
+    is_on_all_hosts: bool = False
+    """Whether every host gets this fault. The real machine then has it too, as if it were one more host."""
 
     def __post_init__(self) -> None:
         if (nodes := max(len(self.peers), len(self.hosts))) > PEERS_MAX:

@@ -23,7 +23,7 @@ from ..stack.interface import LOOPBACK
 from ..stack.name_sockets import PORT as NAME_SERVER_PORT
 from ..stack.sandbox import Sandbox
 from ..stack.translation.flow import End, Flow
-from ..stack.translation.translator import NatTable
+from ..stack.translation.translator import NatFlowEntry, NatTable
 from ..wire import icmp, ipv4
 from ..wire.ipv4 import Packet
 
@@ -79,6 +79,8 @@ class Firewall:
         """Callback for packets to the internet, which are rejected. None if the host has internet access."""
         self.on_change: Callable[[], None] = lambda: None
         """Called when a bridge or a port comes or goes."""
+        self.is_machine_at_published_port: Callable[[Packet], bool] = lambda packet: False
+        """Tells whether the real machine sends a packet to a published port, which the LAN may not see."""
         self._host = host
         self._lan = lan
         self._published: dict[tuple[int, int], dict[bytes, End]] = {}
@@ -90,7 +92,10 @@ class Firewall:
         self._port_failpoint = port_failpoint
         self._tracking_failpoint = tracking_failpoint
         self.translator = NatTable(
-            self._find_dnat_target, self._is_used_by_socket, host.stack.counters.observers.of_decisions
+            self._find_dnat_target,
+            self._is_used_by_socket,
+            host.stack.counters.observers.of_decisions,
+            self._is_between_neighbors,
         )
         rules = host.stack.rules
         rules.admit = self.filter_incoming_packet
@@ -126,6 +131,10 @@ class Firewall:
     def list_open_container_ports(self) -> list[tuple[int, End]]:
         """Return the protocol, address and port of each published port of a container."""
         return list(self._direct)
+
+    def find_server(self, protocol: int, published_at: End) -> End | None:
+        """Return the address and port to which a port leads that was published at exactly this address."""
+        return self._published.get((protocol, published_at[1]), {}).get(published_at[0])
 
     def is_published(self, protocol: int, destination: End) -> bool:
         """Return whether this address and port of the host are forwarded to a container."""
@@ -207,7 +216,8 @@ class Firewall:
                     True,
                     icmp.PORT_UNREACHABLE if is_question else icmp.NET_UNREACHABLE,
                 )
-        if packet.fragment_offset or not self.is_published(packet.protocol, (packet.destination, number)):
+        is_published = self.is_published(packet.protocol, (packet.destination, number))
+        if packet.fragment_offset or not (is_published or self.is_machine_at_published_port(packet)):
             return None
         passage = self._port_failpoint(packet)
         if passage.lost or passage.refused:
@@ -220,6 +230,15 @@ class Firewall:
         return any(
             route.gateway == address for route in self._host.stack.routes.routes_via_interface(self._lan)
         )
+
+    def _is_between_neighbors(self, row: NatFlowEntry) -> bool:
+        """Return whether an IPv4 connection begins and ends neither at the host nor in the internet."""
+        assert row.other is not None, "the table has both directions"
+        client, server = row.client_address, row.other.client_address
+        if len(client) != 4 or self._is_gateway(server):
+            return False
+        own = self._host.stack.own
+        return not any(own.is_local(end) or _is_off_link(self._host, end) for end in (client, server))
 
     def _is_own_address(self, address: bytes, interface: str = "") -> bool:
         """Return whether an IP address belongs to the emulated host.

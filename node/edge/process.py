@@ -50,6 +50,7 @@ from .http.remote_mounts import MissingMountGuard
 from .images.content import DiskImageStorage
 from .oci.host_files import EmulatedHostFileProvider
 from .oci.runtime import CrunRuntime
+from .real_machine.forwarders import LanForwarders
 from .sockets.address_discovery import wait_for_address_change
 from .sockets.host_ports import MachinePortPublisher
 from .sockets.internet import RealInternetConnector
@@ -192,7 +193,7 @@ async def _start_node_components(
     runtime = _make_runtime(config, telemetry)
     runtime.is_durable = supervision.is_durable
     parts.push_async_callback(runtime.close)
-    machine = os.uname().machine
+    machine, listeners = os.uname().machine, _make_port_publisher(config, telemetry)
     deps = NodeIoDependencies(
         clock,
         underlay,
@@ -200,7 +201,7 @@ async def _start_node_components(
         store,
         own,
         telemetry,
-        _make_port_publisher(config, telemetry),
+        listeners,
         HttpPluginClient(config.plugin_directories),
         runtime.set_node_dependencies,
         swarm_stores=SwarmEtcdManager(config, shown, supervision.pid),
@@ -210,6 +211,10 @@ async def _start_node_components(
     if not _has_unauthenticated_tcp_api(config):  # otherwise any caller could use this machine's network
         deps = replace(deps, content=DiskImageStorage(config, runtime), internet=RealInternetConnector())
     agent = Agent(config, deps, _make_rng(config, (await own.list(keys.IDENTITY)).revision))
+    forwarders = LanForwarders(runtime, agent.outside, telemetry)
+    listeners.make_forwarder = forwarders.make_forwarder
+    agent.machine.firewall.translator.offloads.on_change = forwarders.join_fast_path
+    parts.push_async_callback(forwarders.close)
     _follow_neighbors(agent, supervision)
     agent.faults.frame_sent_at = CURRENT_FRAME.sent_at
     underlay.refused_late = lambda: agent.counters.count_segment_drops(DropReason.UNDERLAY_FULL)

@@ -22,7 +22,10 @@ from .netlink import Device, KernelNetwork
 
 _NO_BRIDGE_FILTER = "it spares packets within a bridge, because your kernel has not loaded br_netfilter"
 _BROADCASTS = "it spares the broadcasts and the IPv6 of containers"
-_OUTSIDE = "connections from your own machine do not pass it; connect from a container, or use `shoal chaos`"
+_OUTSIDE = (
+    "your own machine reaches programs of the host network without passing it; "
+    "connect from a container, or use `shoal chaos`"
+)
 _INBOUND_HOOKS = "prerouting", "input", "forward"
 _SWARM_PORTS = CONTROL_PORT, DATA_PORT, GOSSIP_PORT
 _Chain = tuple[str, str, str]
@@ -40,7 +43,7 @@ class Occasion(Enum):
     PARENT = auto()
     """The host has a macvlan or ipvlan network."""
     REAL_MACHINE = auto()
-    """A program of the real machine connects to a port of the host."""
+    """A program of the real machine connects to a server that NAT cannot reach."""
 
 
 class IneffectiveChange(NamedTuple):

@@ -37,7 +37,7 @@ class ConntrackMirror:
         """The connections that both tables have, by the flow of their first packet."""
         self._is_forwarding = False
         self._ask(_GET, netlink.DUMP, ())  # this raises if the kernel lacks the interface
-        self._nat.on_removed = self._delete_in_kernel
+        self._nat.on_removed, self._nat.on_proxied = self._delete_in_kernel, self._add_in_kernel
 
     def is_in_kernel(self, row: NatFlowEntry) -> bool:
         """Return whether the kernel translates the connection of an entry."""
@@ -116,6 +116,16 @@ class ConntrackMirror:
             return False
         return len({route.interface for route in map(stack.routes.find_route, addresses) if route}) > 1
 
+    def _add_in_kernel(self, row: NatFlowEntry) -> None:
+        """Give the kernel a connection of the real machine, which Docker's rules would not masquerade."""
+        if self._is_forwarding:
+            self._delete(row.flow)
+            self.read_events()
+            with suppress(FileExistsError):  # a socket of the host has the same ports
+                described = _describe_connection(row, self._host.clock.now(), is_new=True)
+                self._ask(_NEW, netlink.CREATE, described)
+                self._shared[row.flow] = row
+
     def _delete_in_kernel(self, row: NatFlowEntry) -> None:
         if self._shared.get(row.flow) is row:
             del self._shared[row.flow]
@@ -131,6 +141,7 @@ class ConntrackMirror:
     def close(self) -> None:
         """Stop telling the kernel of changes."""
         self._shared.clear()
+        self._is_forwarding = False
 
 
 def _describe_connection(row: NatFlowEntry, now: float, *, is_new: bool) -> Attributes:

@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from ..chaos.fast_path_policy import FastPathPolicy
-from ..chaos.outside import FaultyPortPublisher
 from ..chaos.underlay import FaultyUnderlay
 from ..drivers.machine import HostNetworkHardware
 from ..interfaces import Clock, Telemetry
+from ..real_machine.publisher import LanPortPublisher
 from .control import ControlPlaneCuts
 
 
@@ -18,7 +18,7 @@ class HostParts:
 
     machine: HostNetworkHardware
     underlay: FaultyUnderlay
-    outside: FaultyPortPublisher
+    outside: LanPortPublisher
     fast_path: FastPathPolicy
     cuts: ControlPlaneCuts
     clock: Clock

@@ -22,6 +22,7 @@ from ..model.host_marks import RETURN_MAC
 from ..stack.fragments import split
 from ..stack.kernel_peer import RealNamespaceLink, has_emulated_socket
 from ..stack.translation.capacity import TranslationTableFull
+from ..stack.translation.flow import flow_of
 from ..wire import arp, discovery, ethernet, ipv4
 from ..wire.ipv4 import Packet
 from ..wire.malformed import MalformedPacket
@@ -137,6 +138,8 @@ class KernelRouter:
 
     def _receive_packet(self, device: str, header: bytes, packet: Packet, now: float) -> None:
         own, sender = self._stack.own, header[6:12]
+        if (flow := flow_of(packet)) is not None:
+            self._nat.find_or_take_over(flow, now)
         is_group = own.is_group(packet.destination)
         is_forwarded = not is_group and not own.is_local(self._nat.destination_after_dnat(packet, device))
         if is_forwarded and not self.is_forwarding:

@@ -1,5 +1,5 @@
 """Gives containers internet access (gateway.py), or tells the user why they have none (notices.py).
 
-The host masquerades a container's packets, and sends them over the LAN, where faults apply, to a gateway that
-relays them through real sockets.
+The host masquerades a container's packets, and sends them over the LAN and its uplink (uplink.py), where
+faults apply, to a gateway that relays them through real sockets.
 """

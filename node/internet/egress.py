@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 
-from ..chaos.lan_link import FaultyLanLink
 from ..config import NodeConfig
 from ..containers.host_names import HostDnsSettings
 from ..drivers.machine import HostNetworkHardware
@@ -13,13 +12,14 @@ from ..stack.sandbox import Sandbox
 from ..tasks import TaskScope
 from .gateway import Gateway
 from .notices import SIMULATED, SWITCHED_OFF, NoInternetNotifier
+from .uplink import NAME, LanUplink
 
 
 def set_up_internet_access(
     config: NodeConfig,
     internet: InternetConnector | None,
     machine: HostNetworkHardware,
-    link: FaultyLanLink,
+    uplink: LanUplink,
     notices: NoInternetNotifier,
     tasks: TaskScope,
 ) -> HostDnsSettings:
@@ -32,9 +32,9 @@ def set_up_internet_access(
     if internet is None or not (config.internet or config.host_ports):
         return HostDnsSettings(refused=notices.report_refused_dns_lookup)
     # Not the node's rng: the real internet must not change the ids that follow from a seed.
-    sandbox = Sandbox("gateway", machine.host.clock, random.SystemRandom(), machine.switchboard.counters)
+    sandbox = Sandbox(NAME, machine.host.clock, random.SystemRandom(), machine.switchboard.counters)
     Gateway(
-        config, machine, sandbox, link, internet, tasks
+        config, machine, sandbox, uplink, internet, tasks
     ).report_machine_access_refused = notices.report_machine_access_refused
     return HostDnsSettings(
         config.lan_gateway, config.internet, bool(config.host_ports), notices.report_refused_dns_lookup

@@ -2,8 +2,7 @@
 
 The gateway answers for all addresses outside the LAN. For each emulated connection, it opens a real
 connection from the real machine. It accepts the emulated connection only once the real one is established, so
-a closed port is refused. Each host runs its own gateway with the same addresses, so that its internet access
-does not depend on another host.
+a closed port is refused.
 """
 
 from __future__ import annotations
@@ -15,15 +14,12 @@ from collections.abc import Callable
 from functools import partial
 from ipaddress import IPv4Interface
 
-from ..chaos.faults import Direction
-from ..chaos.lan_link import FaultyLanLink
 from ..config import NodeConfig
 from ..datapath.drops import DropReason
-from ..datapath.segment import Port
 from ..dns.outside import answer_query_at_lan_gateway
 from ..drivers.machine import LAN_INTERFACE, LAN_MTU, HostNetworkHardware
 from ..interfaces import AbortableConnection, InternetConnector
-from ..model.address import format_ipv4, format_mac, mac_from_ipv4, parse_ipv4
+from ..model.address import format_ipv4, format_mac, parse_ipv4
 from ..stack.name_sockets import PORT as NAME_SERVER_PORT
 from ..stack.relay import relay_and_close
 from ..stack.sandbox import Sandbox, accept_syn_without_listener, attach_real_namespace
@@ -31,6 +27,7 @@ from ..tasks import TaskScope, start_task
 from ..wire import icmp, ipv4, tcp, udp
 from ..wire.ipv4 import Packet
 from ..wire.malformed import MalformedPacket
+from .uplink import LanUplink
 
 FLOWS_MAX = 4096
 WAITING_MAX = 64
@@ -57,7 +54,7 @@ class Gateway:
         config: NodeConfig,
         machine: HostNetworkHardware,
         sandbox: Sandbox,
-        link: FaultyLanLink,
+        uplink: LanUplink,
         internet: InternetConnector,
         tasks: TaskScope,
     ) -> None:
@@ -72,7 +69,7 @@ class Gateway:
         self._flows: dict[Flow, asyncio.Queue[bytes]] = {}
         self._evictable: dict[Flow, asyncio.Task[None]] = {}
         """The tasks of datagram flows; the one that has been idle longest comes first."""
-        _connect_to_lan(config, machine, sandbox, link)
+        _connect_to_lan(config, sandbox, uplink)
         self._link = attach_real_namespace(sandbox, lambda _packet, _now: None)
         sandbox.stack.kernel_peer = self._intercept_packet
 
@@ -222,33 +219,16 @@ class Gateway:
         self._link.send_through_emulated_stack(packet, self._sandbox.clock.now())
 
 
-def _connect_to_lan(
-    config: NodeConfig, machine: HostNetworkHardware, sandbox: Sandbox, link: FaultyLanLink
-) -> None:
-    """Attach the internet gateway to the emulated LAN.
-
-    The gateway's frames pass through ``link``, so that faults injected into the host's LAN traffic also
-    affect its internet traffic.
-    """
-    board, now, receive = machine.switchboard, sandbox.clock.now, sandbox.frame_receiver_for(LAN_INTERFACE)
-    network = IPv4Interface(config.lan_address).network
-
-    def deliver(frame: bytes, timestamp: float) -> None:
-        if (
-            machine.lan.bridge.addresses.find_destination(frame[6:12], timestamp) is not None
-        ):  # only this host's frames
-            link.forward_frame(
-                Direction.OUTGOING, frame, lambda late: receive(late, now()), board.counters.count_fault_drop
-            )
-
-    def transmit(frame: bytes, _timestamp: float) -> None:
-        lost = partial(board.counters.count_segment_drops, DropReason.UNDERLAY_FAULT)
-        link.forward_frame(Direction.INCOMING, frame, lambda late: board.transmit(port, late, now()), lost)
-
-    port = Port(f"{sandbox.name}/{LAN_INTERFACE}", mac_from_ipv4(parse_ipv4(config.lan_gateway)), deliver)
+def _connect_to_lan(config: NodeConfig, sandbox: Sandbox, uplink: LanUplink) -> None:
+    """Attach the gateway's stack to the uplink, and let it answer for all addresses outside the LAN."""
+    network, receive = IPv4Interface(config.lan_address).network, sandbox.frame_receiver_for(LAN_INTERFACE)
     sandbox.add_interface(
-        LAN_INTERFACE, format_mac(port.mac), LAN_MTU, transmit, f"{config.lan_gateway}/{network.prefixlen}"
+        LAN_INTERFACE,
+        format_mac(uplink.port.mac),
+        LAN_MTU,
+        lambda frame, _now: uplink.send_from_gateway(frame),
+        f"{config.lan_gateway}/{network.prefixlen}",
     )
     mask, lan = int(network.netmask), int(network.network_address)
     sandbox.stack.own.any_ip = lambda address: int.from_bytes(address, "big") & mask != lan
-    board.plug(machine.lan, port)
+    uplink.attach_gateway(lambda frame: receive(frame, sandbox.clock.now()))

@@ -65,6 +65,8 @@ class ServiceDiscoveryUpdater:
         """Can keep balancers from learning that a task is stopping."""
         self.listeners: list[Callable[[], None]] = []
         """Called when open_ports may have changed."""
+        self.on_ingress_tasks_changed: Callable[[], None] = lambda: None
+        """Called when the tasks behind a published port may have changed."""
 
     def update_endpoint(self, endpoint: EndpointRecord) -> None:
         """Update DNS and the load balancer for an endpoint, after a change to it, its task or its service."""
@@ -84,7 +86,9 @@ class ServiceDiscoveryUpdater:
         binding.addresses[endpoint.id] = parse_ipv4(endpoint.address.partition("/")[0])
         binding.back_ends.add_or_update(binding.addresses[endpoint.id], takes_new=not is_stopping)
         self._zones.remove_endpoint(endpoint)
-        if not network.ingress:
+        if network.ingress:
+            self.on_ingress_tasks_changed()
+        else:
             self._add_dns_names(endpoint, task, binding.address, is_stopping=is_stopping)
 
     def _add_dns_names(
@@ -114,6 +118,8 @@ class ServiceDiscoveryUpdater:
             del bindings[service]
             if balancing is not None:
                 self._remove_from_balancer(balancing, binding)
+        if binding.ports:
+            self.on_ingress_tasks_changed()
 
     def _refresh_balancing_state(
         self, view: View, network: NetworkRecord, task: TaskRecord

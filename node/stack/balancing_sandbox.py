@@ -19,6 +19,7 @@ from ..wire import ethernet, icmp, ipv4
 from ..wire.malformed import MalformedPacket
 from ..wire.super_frame import SuperFrame, segment_count, strip_outer_header
 from .fragments import split
+from .interface import Interface
 from .neighbors import ONCE
 from .sandbox import Sandbox
 from .translation.back_ends import BalancerBackendPool
@@ -79,14 +80,13 @@ class LoadBalancerSandbox(Sandbox):
             del self.balancer.virtual[own]
             self.stack.interfaces[INTERFACE].remove_address(f"{address}/32")
 
-    def mac_of(self, address: bytes) -> bytes | None:
-        """Return a neighbour's MAC address from the ARP cache; None if it is unresolved.
-
-        The lookup counts as a use of the entry, so a stale entry is verified again.
-        """
-        mac = self.stack.resolution.neighbors.find_mac_address(INTERFACE, address, self.clock.now())
-        self._namespace.arm_timer()
-        return mac
+    def next_hop_address(self, destination: bytes) -> tuple[Interface, bytes] | None:
+        next_hop = super().next_hop_address(destination)
+        if next_hop is None or next_hop[0].name == INTERFACE:
+            return next_hop
+        # The host has DNATed every external client's packets, its own containers' too: reply via it.
+        outward = self.stack.routes.find_route(ZERO_IPV4)
+        return next_hop if outward is None or outward.gateway is None else (next_hop[0], outward.gateway)
 
     def _reassemble_and_strip_ip_options(self, data: bytes, now: float) -> bytes:
         """Return an IPv4 packet reassembled, and without IP options or padding.
@@ -131,15 +131,11 @@ class LoadBalancerSandbox(Sandbox):
 
         ``original`` is the packet before NAT, which is needed if an ICMP error must be sent back.
         """
-        stack, destination = self.stack, translated[16:20]
-        route = stack.routes.find_route(destination)
-        if route is None:
+        stack = self.stack
+        if (found := self.next_hop_address(translated[16:20])) is None:
             self._counters.record_drop(DropReason.NO_ROUTE, segment_count(original))
             return
-        interface, next_hop = stack.interfaces[route.interface], route.gateway or destination
-        if interface.name != INTERFACE and (outward := stack.routes.find_route(ZERO_IPV4)) is not None:
-            # The host has DNATed every external client's packets, its own containers' too: reply via it.
-            next_hop = outward.gateway or next_hop
+        interface, next_hop = found
         longest = len(translated)
         if type(original) is SuperFrame:
             translated, longest = original.with_data(translated), original.longest_segment_length

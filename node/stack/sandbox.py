@@ -155,6 +155,25 @@ class Sandbox:
         if gateway:
             self.stack.routes.add("default", gateway, interface)
 
+    def next_hop_address(self, destination: bytes) -> tuple[Interface, bytes] | None:
+        """Return the interface and the neighbour to which packets for an address go; None without a route."""
+        route = self.stack.routes.find_route(destination)
+        return (
+            None if route is None else (self.stack.interfaces[route.interface], route.gateway or destination)
+        )
+
+    def find_next_hop(self, destination: bytes) -> tuple[Interface, bytes] | None:
+        """Return the interface and the MAC address to which packets for an address go; None if unresolved.
+
+        The lookup counts as a use of the ARP entry, so a stale entry is verified again.
+        """
+        if (next_hop := self.next_hop_address(destination)) is None:
+            return None
+        interface, neighbor = next_hop
+        mac = self.stack.resolution.neighbors.find_mac_address(interface.name, neighbor, self.clock.now())
+        self._namespace.arm_timer()
+        return None if mac is None else (interface, mac)
+
     def udp_socket(self) -> UdpSocket:
         """Open a UDP socket. Raises OSError EMFILE."""
         return UdpSocket(self._namespace, self._sockets, self.expose)

@@ -38,6 +38,7 @@ FIXED = {
         "node/chaos/cut_peers.py WAIT_MIN_S",
         "node/edge/fast_path/client.py BLOCK_S",
         "node/edge/http/hijack.py LINGER_S",
+        "node/edge/real_machine/stack.py BLOCK_S",
         "node/edge/sockets/datagram_receiver.py LEAD_S",
         "node/state/store_cache.py PACE_S",
         "node/swarm/roll_call.py REPEAT_S",

@@ -204,8 +204,10 @@ def test_a_run_remembers_a_change_without_effect_if_its_host_is_killed_at_once(c
 def test_a_rule_that_spares_the_real_machine_is_named(cluster):
     fetch = f"curl -fsS --noproxy '*' {nodes(cluster)[2]['underlay_address']}:18433/hostname"
     words = f'{WORDS}admin() {{ on node-3 run --rm {ADMIN} host "$@"; }}\n'
-    cluster("on node-3 run -d -p 18433:80 alpine httpd -f -h /etc")
+    cluster("on node-3 run -d --network host alpine httpd -f -p 18433 -h /etc")
     cluster(f"{words}{rule('input', 'udp dport 4789 drop')}; soon {fetch}")
     assert "your own machine" not in str(nodes(cluster)[2])
     cluster(f"{words}{rule('input', 'tcp dport 18433 drop')}; {fetch}")
-    assert "connections from your own machine do not pass it" in str(nodes(cluster)[2])
+    assert "your own machine reaches programs of the host network without passing it" in str(
+        nodes(cluster)[2]
+    )

@@ -8,9 +8,9 @@ then asks for an entry.
 
 There are two kinds of entries. A *pair* maps a source interface and a destination MAC address to the
 receiving interface. A *way* (FastPathEntry) also applies plain loss, or the NAT of one direction of a
-connection to a service. Nodes never edit entries. Each node sends a *statement* (ForwardingRequest) of all
-traffic that the kernel may forward for it, which replaces its previous statement. The fast path process
-computes the entries from the latest statements, and gives the kernel the difference.
+connection through hosts and balancers. Nodes never edit entries. Each node sends a *statement*
+(ForwardingRequest) of all traffic that the kernel may forward for it, which replaces its previous statement.
+The fast path process computes the entries from the latest statements, and gives the kernel the difference.
 
 **The invariants.**
 
@@ -23,8 +23,9 @@ computes the entries from the latest statements, and gives the kernel the differ
    the response to its statement. After that, its faults are marked as bypassed until the response arrives.
 4. A frame meets a loss in the kernel or in the switchboard, never in both. The kernel's counts of frames and
    losses are added to the node's counters.
-5. Only a balancer chooses a task, and it still sees every SYN, FIN and RST of a connection to a service.
+5. Hosts and balancers still see every SYN, FIN and RST that they translate. The exception is the real
+   machine's connections, which the kernel can open itself, and records for them (ports.py).
 
-Begin with process.py, which has a diagram. pairs.py computes the pairs, and ways.py the ways. rules.py and
-nat.py program the kernel. client.py and statements.py are the nodes' side.
+Begin with process.py, which has a diagram. pairs.py computes the pairs, and chains.py and ways.py the ways.
+rules.py, nat.py and ports.py program the kernel. client.py and statements.py are the nodes' side.
 """

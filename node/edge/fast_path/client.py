@@ -1,7 +1,7 @@
 """The node's side of the fast path: tells it which frames the kernel may forward, and reads its counters.
 
 The node sends *statements* to the fast path process (process.py). A statement lists the traffic that may
-bypass the switchboard, the destinations to which containers have sent, and the connections to services. The
+bypass the switchboard, the destinations to which containers have sent, and the translated connections. The
 first frame to a destination always passes the switchboard.
 
 When less traffic may bypass the switchboard than before, the node waits until the kernel's rules are updated,
@@ -38,6 +38,7 @@ from ..veth.wire import VethFrameRelay
 from .heartbeats import PERMISSION_S, HeartbeatResponder
 from .pairs import ForwardingRequest
 from .process import connect
+from .rules import SLOWER
 from .statements import ForwardingRequestBuilder
 
 BLOCK_S = 0.1
@@ -70,7 +71,9 @@ class FastPathConnection:
         self.has_flows: bool = greeting.get("has_flows", False)
         """Whether the fast path remembers the flows that it forwards. In earlier releases it does not."""
         self.limit: str = greeting.get("limit", "")
-        """Why the fast path cannot carry connections to services; "" if it can."""
+        """Why the fast path cannot carry connections to services and published ports; "" if it can."""
+        if not greeting.get("has_translations"):
+            self.limit = self.limit or f"{SLOWER} services until you restart the cluster, which is older"
         self.user, self.network, self._totals = opened
         self.heartbeats: HeartbeatResponder | None = None
         self.socket = connection
@@ -182,9 +185,10 @@ class FastPathClient:
         self._loop.add_reader(self._fast_path.socket.fileno(), self._receive_response)
         self._fast_path_policy.listeners.append(self.send_forwarding_request_now)
         self._fast_path_policy.connection_tracker.set_fast_path(is_present=self._fast_path.has_flows)
-        self._wires.noticed = self._schedule_forwarding_request
+        self._wires.noticed = self.schedule_forwarding_request
 
-    def _schedule_forwarding_request(self) -> None:
+    def schedule_forwarding_request(self) -> None:
+        """Send a statement soon, together with other changes."""
         if self._gathering is None and not self.is_closed:
             gather_s = max(GATHER_S, self._rests_until - time.monotonic())
             self._gathering = self._loop.call_later(gather_s, self._send_forwarding_request)
@@ -206,9 +210,11 @@ class FastPathClient:
         statement = self._statements.build_lossless_request(self._asked, permission)
         if self._fast_path.has_ways:
             self._fast_path_policy.register_callbacks(
-                self._fetch_loss_counts, None if self._fast_path.limit else self._schedule_forwarding_request
+                self._fetch_loss_counts, None if self._fast_path.limit else self.schedule_forwarding_request
             )
-            statement = self._statements.add_loss_faults_and_connections(statement, permission)
+            if not self._fast_path.limit:
+                statement = self._statements.add_translations(statement, permission)
+            statement = self._statements.add_loss_faults(statement, permission)
         self._stated, self._asked_at = statement, time.monotonic()
         try:
             messages.send(self._fast_path.socket, msgspec.to_builtins(statement, str_keys=True), ())
@@ -292,7 +298,7 @@ class FastPathClient:
             if self._is_due and self._answered < max(self._awaited, self._urgent):
                 self._send_forwarding_request()
             elif self._is_due:
-                self._schedule_forwarding_request()
+                self.schedule_forwarding_request()
 
     def _close_after_failure(self, reason: str) -> None:
         if not self.is_closed:
@@ -314,9 +320,11 @@ class FastPathClient:
         if self._wires.ends and self._fast_path_policy.current_allowlist().allows_more_peers_than(
             self._permitted
         ):
-            self._schedule_forwarding_request()
-        if self._stated.lossy or (self._stated.connections and self._statements.should_request_idle_times):
-            self._schedule_forwarding_request()  # its response has the counts
+            self.schedule_forwarding_request()
+        if self._stated.lossy or (
+            self._statements.has_connections and self._statements.should_request_idle_times
+        ):
+            self.schedule_forwarding_request()  # its response has the counts
 
     def count_kernel_forwarded_frames(self) -> None:
         """Update the node's traffic counters with the frames that the kernel forwarded on the fast path.

@@ -1,8 +1,8 @@
-"""Applies the balancers' NAT to connections to services, in the kernel's IP stack of the fast path.
+"""Applies the NAT of hosts and balancers, in the kernel's IP stack of the fast path.
 
 rules.py marks each frame with the number of its forwarding entry, which covers one direction of a connection.
-Here the mark selects a conntrack zone and the new addresses for DNAT and SNAT. A host route then leads to the
-receiver's interface.
+Here the mark selects a conntrack zone and the new addresses for DNAT and SNAT. Its upper half selects the
+route to the receiver's interface, because containers on different hosts often have the same address.
 
 Each mark has its own zone. So a stale conntrack entry can neither misdirect a later connection that goes to
 another task, nor force NAT to change that connection's port. Conntrack's TCP checks are off, because it sees
@@ -14,17 +14,24 @@ Setting the fields of a packet directly would be simpler, but newer kernels refu
 from __future__ import annotations
 
 import socket
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from itertools import count
 from pathlib import Path
+from typing import NamedTuple
 
 from ..keeper import interfaces
 from ..keeper.nftables import NftCommandRunner
 from .commands import interface_exists, nft_map_update_commands
-from .ways import FastPathEntry, Ways
+from .ways import FastPathEntry, NatRewrite
 
-MARKS = 1 << 16
-"""The exclusive upper limit of packet marks, which start at 1. A mark is also a 16-bit conntrack zone."""
+WAY_NUMBERS, PORT_NUMBERS = range(1, 1 << 15), range(1 << 15, 1 << 16)
+"""The lower halves of the marks of connections, and of opened ports. They are also 16-bit conntrack zones."""
 
+_FIRST_ROUTE = 256
+"""A route's number is also that of its routing table. The kernel's own tables have lower numbers."""
+_NEXT_HOP = "169.254.0.1"
+"""Stands for the receiver in each route. No packet has this address."""
 _TABLE = "ip shoal_services"
 _RULES = f"""
 table {_TABLE} {{
@@ -43,6 +50,10 @@ table {_TABLE} {{
         dnat to meta mark map @destinations
         meta l4proto tcp dnat ip addr . port to meta mark map @destinations_with_port
     }}
+    chain untranslated {{
+        type filter hook forward priority 0;
+        ct state invalid drop
+    }}
     chain leave {{
         type nat hook postrouting priority 100;
         snat to meta mark map @sources
@@ -56,14 +67,23 @@ _SETTINGS = {
     "netfilter/nf_conntrack_checksum": 0,
     # Entries never see a FIN, and all namespaces share the machine's table. The next packet renews one.
     "netfilter/nf_conntrack_tcp_timeout_established": 10,
+    "netfilter/nf_conntrack_tcp_timeout_time_wait": 10,
     **{f"ipv4/conf/{which}/{name}": 0 for which in ("all", "default") for name in ("rp_filter", "proxy_arp")},
     **{f"ipv4/conf/{which}/send_redirects": 0 for which in ("all", "default")},
     "ipv4/ip_forward": 1,
 }
 
 
+class MarkedRewrite(NamedTuple):
+    """The NAT of the frames that have a mark."""
+
+    mark: int
+    zone: int
+    rewrite: NatRewrite
+
+
 class ServiceNatManager:
-    """Maintains the kernel's NAT table and routes for fast path traffic to services.
+    """Maintains the kernel's NAT table and routes for the fast path.
 
     Creating it raises OSError if the kernel lacks a feature such as conntrack or NAT.
     """
@@ -72,52 +92,53 @@ class ServiceNatManager:
         packet_filter.run_commands(_RULES)
         for name, value in _SETTINGS.items():
             Path("/proc/sys/net", name).write_text(str(value))
-        self._routes: dict[str, tuple[int, str]] = {}
-        """Maps each routed IP address to its interface and its MAC address."""
+        rule = f"fwmark {_FIRST_ROUTE << 16} table {_FIRST_ROUTE}"
+        # Without the routes of lo, the kernel refuses a next hop that is "onlink".
+        interfaces.run_ip_batch(["link set lo up", f"rule add {rule}", f"rule delete {rule}"])
+        self._routes: dict[int, tuple[int, str]] = {}
+        """Maps each interface to the number of its route, and to the receiver's MAC address."""
 
-    def add_routes(self, ways: Ways) -> Ways:
-        """Add the kernel routes that the fast path needs to deliver packets after NAT.
+    def remove_stale_routes(self) -> None:
+        """Remove the routes to interfaces that are gone."""
+        for interface in [index for index in self._routes if not interface_exists(index)]:
+            number, _ = self._routes.pop(interface)
+            interfaces.run_ip_batch([f"rule delete {_selector(number)}"])
 
-        Returns the forwarding entries in ``ways``, except those whose route could not be added. This happens,
-        for example, if two Docker networks use the same IP address, since all share one routing table.
-        """
-        self._routes = {address: hop for address, hop in self._routes.items() if interface_exists(hop[0])}
-        hops: dict[str, set[tuple[int, str]]] = {}
-        for way in ways.values():
-            if way.rewrite is not None:
-                hops.setdefault(way.rewrite.destination, set()).add((way.to, way.rewrite.mac))
-        for address, wanted in hops.items():
-            if self._routes.get(address) not in wanted:
-                self._add_route(address, *min(wanted))
-        return {
-            key: way
-            for key, way in ways.items()
-            if way.rewrite is None or self._routes.get(way.rewrite.destination) == (way.to, way.rewrite.mac)
-        }
-
-    def _add_route(self, address: str, interface: int, mac: str) -> None:
-        self._routes.pop(address, None)
-        try:
-            place = f"{address} dev {socket.if_indextoname(interface)}"
+    def add_route(self, way: FastPathEntry) -> bool:
+        """Add the route that an entry with NAT needs. Return False if its interface is gone."""
+        assert way.rewrite is not None, "only ways with NAT are routed"
+        number, mac = self._routes.get(way.to, (0, ""))
+        if mac == way.rewrite.mac:
+            return True
+        taken = {route for route, _ in self._routes.values()}
+        new = number or next(route for route in count(_FIRST_ROUTE) if route not in taken)
+        with suppress(OSError):  # the interface has just gone; its node will send a new statement
+            place = f"{_NEXT_HOP} dev {socket.if_indextoname(way.to)}"
             interfaces.run_ip_batch(
-                [f"neigh replace {place} lladdr {mac} nud permanent", f"route replace {place}"]
+                [
+                    f"neigh replace {place} lladdr {way.rewrite.mac} nud permanent",
+                    f"route replace default via {place} onlink table {new}",
+                    *([] if number else [f"rule add {_selector(new)}"]),
+                ]
             )
-        except OSError:
-            return  # the interface has just gone; its node will send a new statement
-        self._routes[address] = interface, mac
+            self._routes[way.to] = new, way.rewrite.mac
+        return way.to in self._routes
+
+    def mark(self, way: FastPathEntry, number: int, zone: int) -> MarkedRewrite:
+        """Return the mark of an entry whose route has been added."""
+        assert way.rewrite is not None, "only ways with NAT have marks"
+        return MarkedRewrite(self._routes[way.to][0] << 16 | number, zone, way.rewrite)
 
 
-def nat_commands(verb: str, marks: Mapping[FastPathEntry, int]) -> Iterator[str]:
-    """Yield the nft commands that add or delete the address translations of fast path forwarding entries.
+def _selector(route: int) -> str:
+    return f"fwmark {route << 16:#x}/0xffff0000 table {route} priority {route}"
 
-    ``verb`` is "add" or "delete". ``marks`` maps each entry to the packet mark (fwmark) by which the kernel
-    looks up its translation.
-    """
+
+def nat_commands(verb: str, rewrites: Iterable[MarkedRewrite]) -> Iterator[str]:
+    """Yield the nft commands that add or delete address translations. ``verb`` is "add" or "delete"."""
     maps: dict[str, list[str]] = {}
-    for way, mark in marks.items():
-        new = way.rewrite
-        assert new is not None, "only ways with NAT have marks"
-        values = {"zones": str(mark)}
+    for mark, zone, new in rewrites:
+        values = {"zones": str(zone)}
         for name, address, port in (
             ("sources", new.source, new.source_port),
             ("destinations", new.destination, new.destination_port),

@@ -7,7 +7,7 @@ loss or NAT. It exists only if both the sending and the receiving node permit it
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Annotated, TypeAlias
+from typing import Annotated, Any, TypeAlias
 
 import msgspec
 
@@ -74,23 +74,34 @@ class TcpPeer(msgspec.Struct, frozen=True, array_like=True):
     address: Address
     port: Short
 
+    @property
+    def ends(self) -> tuple[str, str, int]:
+        """Its MAC address, IP address and port."""
+        return self.mac, self.address, self.port
 
-class LoadBalancedConnection(msgspec.Struct, frozen=True, array_like=True):
-    """A load-balanced TCP connection to a swarm service, which a node wants the kernel to forward.
 
-    ``task_node`` is the node that runs the task chosen by the balancer.
+class Neighbor(msgspec.Struct, frozen=True, array_like=True):
+    """The client or the server of a connection, as a router sees it. The MAC address is the next hop's."""
+
+    peer: TcpPeer
+    segment: str
+    node: str
+    mtu: Annotated[int, msgspec.Meta(gt=0, lt=1 << 31)]
+
+
+class StatedTranslation(msgspec.Struct, frozen=True, array_like=True):
+    """The NAT of a TCP connection by a host or a balancer, which its node wants the kernel to apply.
+
+    Packets from ``client`` to ``called`` go on from ``source`` to ``server``. If the client's port is 0, the
+    kernel may open new connections like this, and keeps their source ports.
     """
 
-    segment: str
-    task_node: str
-    peers: tuple[TcpPeer, TcpPeer, TcpPeer, TcpPeer]
-    """The client, the service, the balancer and the task."""
-
-    @property
-    def nftables_flow_keys(self) -> tuple[str, str]:
-        """The nftables keys of the connection's two directions: client to service, and task to balancer."""
-        client, service, balancer, task = self.peers
-        return flow_name(client, service), flow_name(task, balancer)
+    client: Neighbor
+    called: TcpPeer
+    source: TcpPeer
+    server: Neighbor
+    timeout_s: Annotated[int, msgspec.Meta(ge=0, lt=1 << 21)] = 0
+    """For new connections: how long the router keeps an idle one."""
 
 
 def flow_name(source: TcpPeer, destination: TcpPeer) -> str:
@@ -101,9 +112,8 @@ def flow_name(source: TcpPeer, destination: TcpPeer) -> str:
 class ForwardingRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """A node's message to the fast path process, which lists all traffic that the kernel may forward for it.
 
-    Nodes are identified by their underlay addresses. A node may set ``lossy``, ``connections`` and the
-    ``asks_*`` fields only if the process has announced support for packet loss and NAT, with the flag
-    ``has_ways`` in its first response.
+    Nodes are identified by their underlay addresses. A node may set ``lossy`` only if the process has said
+    ``has_ways`` in its first response, and ``translations`` only if it has said ``has_translations``.
     """
 
     number: int
@@ -113,9 +123,11 @@ class ForwardingRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True,
     """Maps each segment to the nodes with which its ports may exchange frames directly."""
     wanted: tuple[RequestedForwardingEntry, ...] = ()
     lossy: tuple[LossyLink, ...] = ()
-    connections: tuple[LoadBalancedConnection, ...] = ()
+    translations: tuple[StatedTranslation, ...] = ()
+    connections: tuple[Any, ...] = ()
+    """What nodes of earlier releases send in place of ``translations``. Those pass the switchboard."""
     asks_idle_times: bool = False
-    """Whether the response shall say for how long each connection has been idle."""
+    """Whether the response shall say for how long the connection of each translation has been idle."""
     asks_flows: bool = False
     """Whether the response shall list the recent flows. The greeting must say ``has_flows``."""
 

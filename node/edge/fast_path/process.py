@@ -13,6 +13,7 @@ node exits, its forwarding entries are removed. Under Compose, that also happens
 
 from __future__ import annotations
 
+import math
 import os
 import select
 import socket
@@ -33,7 +34,7 @@ from ..keeper import messages, user_ids
 from .heartbeats import INTERVAL_S, HeartbeatMonitor
 from .pairs import ForwardingRequest, permitted_lossless_entries
 from .rules import ForwardingRuleManager
-from .ways import permitted_loss_and_nat_entries
+from .ways import PermittedWays, permitted_loss_and_nat_entries
 
 SOCKET = "fabric.sock"
 """The socket's name in the cluster's directory. Clusters of earlier releases use it, too."""
@@ -78,6 +79,7 @@ class FastPathController:
         self._is_watchdog_fed = False
         self._nodes: dict[socket.socket, _Node] = {}
         self._frozen: set[str] = set()
+        self._permitted = PermittedWays()
 
     def answer(self, connection: socket.socket, message: dict[str, Any]) -> None:
         """Handle one message to the fast path process, and send the response.
@@ -105,7 +107,7 @@ class FastPathController:
         node = self._nodes[connection] = _Node(address)
         self._frozen.discard(address)
         greeting = {"number": self._number, "lacking": self._remedy, "has_ways": self._rules.has_ways}
-        greeting |= {"limit": self._rules.limit, "has_flows": True}
+        greeting |= {"limit": self._rules.limit, "has_flows": True, "has_translations": True}
         with ExitStack() as passed:
             totals = passed.enter_context(Path("/proc/self/net/dev").open())  # each node needs its own offset
             descriptors = [*self._namespace_fds, totals.fileno()]
@@ -141,12 +143,19 @@ class FastPathController:
             response["losses"] = self._rules.read_and_reset_loss_counts(losses)
             self._remove_unused_counters()
         if statement.asks_idle_times:
-            idle = self._rules.connection_idle_times()
-            flows = (flow for connection in statement.connections for flow in connection.nftables_flow_keys)
-            response["idle"] = {flow: idle[flow] for flow in flows if flow in idle}
+            response["idle"] = self._idle_times_of(node)
         if statement.asks_flows:
             response["flows"] = list(self._rules.recent_flows.read())
         return response
+
+    def _idle_times_of(self, node: _Node) -> dict[str, float]:
+        """Return the idle time in seconds of each connection in the kernel, by its place in the statement."""
+        idle, times = self._rules.connection_idle_times(), {}
+        for place, stated in enumerate(node.statement.translations):
+            flows = self._permitted.flow_names.get((node.address, stated), ())
+            if (idle_s := min((idle.get(flow, math.inf) for flow in flows), default=math.inf)) < math.inf:
+                times[str(place)] = idle_s
+        return times
 
     def remove_connection(self, connection: socket.socket) -> None:
         """Remove the forwarding entries of the node that has closed this connection."""
@@ -162,7 +171,8 @@ class FastPathController:
             for node in self._nodes.values()
             if node.address not in self._frozen and (node.heartbeats is None or node.heartbeats.is_alive)
         }
-        self._rules.replace_entries(permitted_lossless_entries(awake), permitted_loss_and_nat_entries(awake))
+        permitted = self._permitted = permitted_loss_and_nat_entries(awake)
+        self._rules.replace_entries(permitted_lossless_entries(awake), permitted.ways, permitted.ports)
 
     def _remove_unused_counters(self) -> None:
         self._rules.remove_counters_except(

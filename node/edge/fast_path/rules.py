@@ -1,8 +1,9 @@
 """Keeps the fast path's nftables table in sync with the forwarding entries that the nodes permit.
 
 A frame that matches the map `direct` is forwarded at once. A frame that matches the map `connections` or
-`lossy` goes to a chain that applies packet loss, and then forwards it or marks it for NAT (nat.py). Every
-other frame goes to its node's switchboard, which can handle all traffic.
+`lossy` goes to a chain that applies packet loss, and then forwards it or marks it for NAT (nat.py). ports.py
+has the frames of ports that the kernel opens. Every other frame goes to its node's switchboard, which can
+handle all traffic.
 
 Entries with NAT share their chains, because nft adds a rule much more slowly than a map element. Source:
 nft(8).
@@ -14,17 +15,20 @@ import math
 import re
 import socket
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import count, cycle
 
 from ..keeper.nftables import NftCommandRunner
 from .commands import interface_exists, nft_map_update_commands, run_nft_commands_in_batches
 from .heartbeats import WATCHDOG_RULE, Watchdog
-from .nat import MARKS, ServiceNatManager, nat_commands
+from .nat import WAY_NUMBERS, MarkedRewrite, ServiceNatManager, nat_commands
 from .pairs import Loss, Pairs
+from .ports import FIND_PORT, PortRuleManager
+from .ports import SETS as PORT_SETS
+from .ports import TABLE as _TABLE
 from .recent_flows import REMEMBER, RecentFlowTracker
-from .ways import WAYS_MAX, FastPathEntry, Flow, Pair, Ways
+from .ways import WAYS_MAX, FastPathEntry, Flow, OpenedPort, Pair, Ways
 
 USED_S = 30
 """How long the kernel remembers the last frame of a connection."""
@@ -33,7 +37,6 @@ BULK_MS = 100
 SLOWER = "the fast path does not carry traffic to"
 """The beginning of each ForwardingRuleManager.limit."""
 
-_TABLE = "netdev shoal"
 _DRAWS = 1 << 31
 _ENDS = "ipv4_addr . ipv4_addr . inet_service . inet_service"
 _ENDS_OF_FRAME = "ip saddr . ip daddr . tcp sport . tcp dport"
@@ -66,6 +69,7 @@ _FIND_WAY = (
     # The balancer must see the flags that change a connection's state.
     "ip hdrlength 5 ip frag-off & 0x3fff == 0 ip ttl > 1 tcp flags & (fin | syn | rst | ack) == ack "
     f"iif . {_ENDS_OF_FRAME} vmap @connections",
+    *FIND_PORT,
     "iif . ether daddr vmap @lossy",
 )
 _COUNTER = re.compile(r"counter (matched|hits)(\d+) \{\s*packets (\d+)")
@@ -87,9 +91,9 @@ class ForwardingRuleManager:
         self._chains: dict[FastPathEntry, int] = {}
         """The number of each chain, by _chain_key()."""
         self._next_chains = count(1)
-        self._marks: dict[FastPathEntry, int] = {}
-        """The number with which the frames of a way with NAT are marked, by _nat_mark_key()."""
-        self._next_marks = cycle(range(1, MARKS))
+        self._marks: dict[FastPathEntry, MarkedRewrite] = {}
+        """The mark of the frames of each way with NAT, by _nat_mark_key()."""
+        self._next_marks = cycle(WAY_NUMBERS)
         self._counted: dict[int, Counter[str]] = {}
         """For each loss with kernel counters, the counts that were read but not yet reported.
         """
@@ -106,11 +110,13 @@ class ForwardingRuleManager:
         self.limit = ""
         """Which traffic this kernel leaves to the switchboards, and why; "" if none."""
         self._nat: ServiceNatManager | None = None
+        self._ports: PortRuleManager | None = None
         trial = FastPathEntry(_NAT, ((Loss(0, 0.5),),), 1500)
         try:
             self._run_commands(
                 [
                     _SETS,
+                    PORT_SETS,
                     *_ingress_hook_commands(loopback, _FIND_WAY),
                     *_loss_counter_commands(0),
                     *_add_chain_commands(0, trial),
@@ -124,30 +130,35 @@ class ForwardingRuleManager:
             self._nat = ServiceNatManager(self._filter)
         except OSError as error:
             self.limit = f"{SLOWER} services, which needs conntrack and NAT in the kernel: {error}"
+        else:
+            self._ports = PortRuleManager(self._nat)
 
-    def replace_entries(self, pairs: Pairs, ways: Ways) -> None:
+    def replace_entries(self, pairs: Pairs, ways: Ways, ports: Sequence[OpenedPort] = ()) -> None:
         """Replace the kernel's forwarding entries. Raises OSError.
 
         ``pairs`` are the plain entries, and ``ways`` are the entries with packet loss or NAT. An entry whose
         interface no longer exists has no effect.
         """
-        self._remove_stale_entries(pairs, ways)  # before a route changes, so that no old way can take it
-        self._update_ingress_hooks({key[0] for key in (*pairs, *ways)})
-        if self._nat is None:
-            ways = {key: way for key, way in ways.items() if way.rewrite is None}
-        else:
-            ways = self._nat.add_routes(ways)
-        self._remove_stale_entries(pairs, ways)  # a way may have lost its route
+        nat = self._nat
+        if nat is not None:
+            nat.remove_stale_routes()
+        ways = {key: way for key, way in ways.items() if way.rewrite is None or (nat and nat.add_route(way))}
+        opened = [port for port in ports if nat and all(map(nat.add_route, _ways_of(port)))]
+        self._remove_stale_entries(pairs, ways)
+        if self._ports is not None:
+            self._run_commands(list(self._ports.removal_commands(opened)))
+        senders = {key[0] for key in (*pairs, *ways)}
+        self._update_ingress_hooks(senders | {way.to for port in opened for way in _ways_of(port)})
         self._add_new_entries(pairs, ways)
+        if self._ports is not None:
+            self._run_commands(list(self._ports.addition_commands(opened)))
 
     def _remove_stale_entries(self, pairs: Pairs, ways: Ways) -> None:
         kept_pairs = {pair: to for pair, to in self._pairs.items() if pairs.get(pair) == to}
         kept_ways = {key: way for key, way in self._ways.items() if ways.get(key) == way}
         ended = self._ways.keys() - kept_ways.keys()
         chains = [self._chains.pop(way) for way in self._chains.keys() - set(map(_chain_key, ways.values()))]
-        marks = {
-            way: self._marks.pop(way) for way in self._marks.keys() - set(map(_nat_mark_key, ways.values()))
-        }
+        marks = [self._marks.pop(way) for way in self._marks.keys() - set(map(_nat_mark_key, ways.values()))]
         self._run_commands(
             [
                 *nft_map_update_commands(
@@ -179,23 +190,27 @@ class ForwardingRuleManager:
                 self._hooked.add(interface)
 
     def _add_new_entries(self, pairs: Pairs, ways: Ways) -> None:
-        taken = set(self._marks.values())
+        taken = {rewrite.zone for rewrite in self._marks.values()}
         free = (mark for mark in self._next_marks if mark not in taken)
         new = {key: ways[key] for key in ways.keys() - self._ways.keys()}
         with_nat = {key: _nat_mark_key(way) for key, way in new.items() if way.rewrite is not None}
-        marks = {way: next(free) for way in set(with_nat.values()) - self._marks.keys()}
+        marks = {}
+        for way in set(with_nat.values()) - self._marks.keys():
+            assert self._nat is not None, "without it, no way has NAT"
+            zone = next(free)
+            marks[way] = self._nat.mark(way, zone, zone)
         lacking = set(map(_chain_key, new.values())) - self._chains.keys()
         chains = {way: next(self._next_chains) for way in lacking}
         losses = {loss.id for way in chains for side in way.losses for loss in side} - self._counted.keys()
         self._marks |= marks
         self._chains |= chains
         new_pairs = (f"{_format_key(pair)} : {pairs[pair]}" for pair in pairs.keys() - self._pairs.keys())
-        new_marks = (f"{_format_key(key)} : {self._marks[way]}" for key, way in with_nat.items())
+        new_marks = (f"{_format_key(key)} : {self._marks[way].mark}" for key, way in with_nat.items())
         new_ways = {key: f" : goto w{self._chains[_chain_key(way)]}" for key, way in new.items()}
         self._run_commands(
             [
                 *(line for loss in losses for line in _loss_counter_commands(loss)),
-                *nat_commands("add", marks),
+                *nat_commands("add", marks.values()),
                 *(line for way, number in chains.items() for line in _add_chain_commands(number, way)),
                 *nft_map_update_commands("add", f"{_TABLE} marks", new_marks),
                 *nft_map_update_commands(
@@ -231,7 +246,7 @@ class ForwardingRuleManager:
             del self._counted[loss]
 
     def connection_idle_times(self) -> dict[str, float]:
-        """Return how many seconds each service connection on the fast path has been idle.
+        """Return how many seconds each translated connection on the fast path has been idle.
 
         Each direction of a connection has its own entry, keyed by its addresses and ports in nftables
         notation. Entries disappear after USED_S seconds without traffic.
@@ -241,6 +256,10 @@ class ForwardingRuleManager:
 
     def _run_commands(self, commands: list[str]) -> None:
         run_nft_commands_in_batches(self._filter, commands)
+
+
+def _ways_of(port: OpenedPort) -> list[FastPathEntry]:
+    return [way for server in port.servers for way in (server.there, server.back)]
 
 
 def _format_key(key: Pair | Flow) -> str:

@@ -6,7 +6,7 @@ It also passes the kernel's statistics from the responses to the node's faults a
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from socket import inet_ntoa
 from time import monotonic
@@ -15,16 +15,19 @@ from typing import Any
 from msgspec.structs import replace
 
 from ...chaos.connections import FlowId
-from ...chaos.fast_path_policy import FastPathAllowlist, FastPathPolicy, OffloadedConnection
+from ...chaos.fast_path_policy import FastPathAllowlist, FastPathPolicy
+from ...chaos.translations import LocatedTranslation, RouterSide
 from ...model.address import parse_ip
+from ...stack.translation.flow import End
 from ..veth.wire import VethFrameRelay
 from .pairs import (
     ForwardingRequest,
-    LoadBalancedConnection,
     Loss,
     LossyLink,
+    Neighbor,
     Port,
     RequestedForwardingEntry,
+    StatedTranslation,
     TcpPeer,
 )
 
@@ -49,6 +52,8 @@ class ForwardingRequestBuilder:
     _idle_times_asked = -math.inf
     _flows_asked_for = 0
     """The sequence number of the fault for which the last statement has asked for flows."""
+    _translations: Sequence[LocatedTranslation] = ()
+    """Those of the last statement."""
 
     @property
     def should_request_idle_times(self) -> bool:
@@ -90,13 +95,33 @@ class ForwardingRequestBuilder:
             asks_flows=not self._policy.connection_tracker.are_fast_path_flows_imported,
         )
 
-    def add_loss_faults_and_connections(
+    def add_translations(
         self, statement: ForwardingRequest, permission: FastPathAllowlist
     ) -> ForwardingRequest:
-        """Return a copy of a forwarding request with the node's loss faults and service connections added.
+        """Return a copy of a forwarding request with the NAT that the node's routers leave to the kernel."""
+        self._translations = list(self._policy.list_translations(permission))
+        segments = {
+            side.segment for located in self._translations for side in (located.client, located.server)
+        }
+        if asks := self.has_connections and self.should_request_idle_times:
+            self._idle_times_asked = monotonic()
+        return replace(
+            statement,
+            nodes=statement.nodes
+            | {name: permission.nodes[name] for name in segments & permission.nodes.keys()},
+            translations=tuple(map(_state_translation, self._translations)),
+            asks_idle_times=asks,
+        )
 
-        This lets the kernel, rather than the switchboard, drop the packets and apply NAT to the connections.
-        """
+    @property
+    def has_connections(self) -> bool:
+        """Whether the last statement has offloaded a connection."""
+        return any(located.keep_alive for located in self._translations)
+
+    def add_loss_faults(
+        self, statement: ForwardingRequest, permission: FastPathAllowlist
+    ) -> ForwardingRequest:
+        """Return a copy of a forwarding request with the loss faults that the kernel must apply."""
         lossy = (
             LossyLink(
                 segment,
@@ -108,10 +133,7 @@ class ForwardingRequestBuilder:
             for (segment, node), link in permission.lossy.items()
             if segment in statement.nodes
         )
-        connections = tuple(map(_to_load_balanced_connection, self._policy.connections_to_offload()))
-        if asks := bool(connections) and self.should_request_idle_times:
-            self._idle_times_asked = monotonic()
-        return replace(statement, lossy=tuple(lossy), connections=connections, asks_idle_times=asks)
+        return replace(statement, lossy=tuple(lossy))
 
     def _losses_with_unique_ids(self, losses: Iterable[tuple[int, float]]) -> tuple[Loss, ...]:
         return tuple(Loss(self._node << _FAULT_BITS | number, rate) for number, rate in losses)
@@ -119,7 +141,7 @@ class ForwardingRequestBuilder:
     def apply_response(self, response: dict[str, Any]) -> None:
         """Pass the kernel's statistics from a response of the fast path process on to the node.
 
-        Faults get the counts of dropped frames and the recent flows. Balancers get the idle times of their
+        Faults get the counts of dropped frames and the recent flows. Routers get the idle times of their
         connections.
         """
         for loss, matched, hits in response.get("losses", ()):
@@ -132,23 +154,25 @@ class ForwardingRequestBuilder:
             self._policy.track_fast_path_flows(flows, self._flows_asked_for)
         if "idle" in response:
             rate = self._policy.clock_rate()
-            for offload in list(self._policy.connections_to_offload()):
-                idle_s = min(
-                    response["idle"].get(flow, math.inf)
-                    for flow in _to_load_balanced_connection(offload).nftables_flow_keys
-                )
-                offload.sandbox.balancer.extend_connection_timeout(
-                    offload.connection, idle_s * rate, offload.sandbox.clock.now()
-                )
+            for place, located in enumerate(self._translations):
+                if located.keep_alive is not None:
+                    located.keep_alive(response["idle"].get(str(place), math.inf) * rate)
 
 
-def _to_load_balanced_connection(offload: OffloadedConnection) -> LoadBalancedConnection:
-    original, reply = offload.connection.original, offload.connection.reply
-    client, balancer, task = (mac.hex(":") for mac in offload.macs)
-    peers = (
-        TcpPeer(client, inet_ntoa(original.source[0]), original.source[1]),
-        TcpPeer(balancer, inet_ntoa(original.destination[0]), original.destination[1]),
-        TcpPeer(balancer, inet_ntoa(reply.destination[0]), reply.destination[1]),
-        TcpPeer(task, inet_ntoa(reply.source[0]), reply.source[1]),
+def _state_translation(located: LocatedTranslation) -> StatedTranslation:
+    original, reply = located.translation.original, located.translation.reply
+    return StatedTranslation(
+        _neighbor(located.client, original.source),
+        _peer(located.client.router_mac, original.destination),
+        _peer(located.server.router_mac, reply.destination),
+        _neighbor(located.server, reply.source),
+        int(located.translation.timeout_s),
     )
-    return LoadBalancedConnection(offload.segment, offload.task_node, peers)
+
+
+def _neighbor(side: RouterSide, end: End) -> Neighbor:
+    return Neighbor(_peer(side.mac, end), side.segment, side.node, side.mtu)
+
+
+def _peer(mac: bytes, end: End) -> TcpPeer:
+    return TcpPeer(mac.hex(":"), inet_ntoa(end[0]), end[1])

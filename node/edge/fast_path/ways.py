@@ -1,30 +1,25 @@
 """Computes the fast path's forwarding entries that apply packet loss or NAT, which are called ways.
 
-A connection to a service needs one entry for each direction. Packets from the client to the service's address
-are rewritten to go from the balancer to the task, and replies are rewritten back. Any frame may go through
-the switchboard instead, whose balancer applies the same NAT.
+A translated connection needs one entry for each direction, which does the work of all routers on its way
+(chains.py). Any frame may go through the switchboards instead, whose routers apply the same NAT.
 
 pairs.py computes the entries without loss or NAT.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
 from typing import NamedTuple, TypeAlias
 
-from .pairs import (
-    PAIRS_MAX,
-    ForwardingRequest,
-    LoadBalancedConnection,
-    Loss,
-    RequestedForwardingEntry,
-    TcpPeer,
-    interfaces_by_segment_and_mac,
-    permits_lossless_forwarding,
-)
+from .chains import Chain, ChainFinder, Passage, Step
+from .pairs import PAIRS_MAX, ForwardingRequest, Loss, TcpPeer, flow_name
 
 WAYS_MAX = PAIRS_MAX // 8
 """Limit for the whole cluster: a fault may change all ways, and waits for that."""
+SERVERS_MAX = 2048
+"""Limit for all opened ports of the cluster."""
 
 Pair: TypeAlias = tuple[int, str]
 """Source interface and destination MAC address."""
@@ -62,75 +57,110 @@ class FastPathEntry(NamedTuple):
 Ways: TypeAlias = Mapping[Pair | Flow, FastPathEntry]
 
 
-def permitted_loss_and_nat_entries(statements: Mapping[str, ForwardingRequest]) -> Ways:
-    """Return the forwarding entries with loss or NAT that the sending and the receiving node both permit.
+class PortServer(NamedTuple):
+    """A server behind an opened port."""
 
-    ``statements`` maps each node to its latest list of permitted traffic.
-    """
-    if not any(statement.lossy or statement.connections for statement in statements.values()):
-        return {}
-    finder = _ForwardingEntryFinder(statements)
-    return dict(way for way, _ in zip(finder.find_entries(), range(WAYS_MAX), strict=False))
+    there: FastPathEntry
+    back: FastPathEntry
+    reply: tuple[int, str, int, str]
+    """Its interface, address and port, and the address to which it replies."""
 
 
-class _ForwardingEntryFinder:
-    def __init__(self, statements: Mapping[str, ForwardingRequest]) -> None:
-        self._statements = statements
-        self._places = interfaces_by_segment_and_mac(statements)
-        self._wanted = {wanted for statement in statements.values() for wanted in statement.wanted}
-        self._lossy = {
-            (node, link.segment, link.node): link
-            for node, statement in statements.items()
-            for link in statement.lossy
-        }
+class OpenedPort(NamedTuple):
+    """A port whose connections the kernel opens for the client at ``interface`` (ports.py)."""
 
-    def find_entries(self) -> Iterator[tuple[Pair | Flow, FastPathEntry]]:
-        for node, statement in self._statements.items():
-            if self._lossy:
-                for wanted in statement.wanted:
-                    port = statement.ports.get(wanted.interface)
-                    way = port and self._entry_if_permitted(node, port.segment, wanted.mac, wanted.node)
-                    if way and way.mtu:  # else it is a pair
-                        yield (wanted.interface, wanted.mac), way
-            for connection in statement.connections:
-                yield from self._nat_entries_for_connection(node, connection)
+    interface: int
+    address: str
+    number: int
+    servers: tuple[PortServer, ...]
+    timeout_s: int
 
-    def _entry_if_permitted(self, node: str, segment: str, mac: str, other: str) -> FastPathEntry | None:
-        """Build the fast path entry for frames that ``node`` sends to a MAC address on the node ``other``.
 
-        Returns None if ``other`` has no interface with that address, or if either node does not allow these
-        frames on the fast path.
-        """
-        owner, interface = self._places.get((segment, mac), ("", 0))
-        if owner != other:
-            return None
-        out, back = self._lossy.get((node, segment, other)), self._lossy.get((other, segment, node))
-        if not (out or permits_lossless_forwarding(self._statements[node], segment, other)):
-            return None
-        if not (back or permits_lossless_forwarding(self._statements[other], segment, node)):
-            return None
-        losses = tuple(filter(None, (out.outgoing if out else (), back.incoming if back else ())))
-        return FastPathEntry(interface, losses, min((link.mtu for link in (out, back) if link), default=0))
+@dataclass(slots=True)
+class PermittedWays:
+    """The entries with loss or NAT that all nodes on their way permit."""
 
-    def _nat_entries_for_connection(
-        self, node: str, connection: LoadBalancedConnection
-    ) -> Iterator[tuple[Flow, FastPathEntry]]:
-        client, service, balancer, task = connection.peers
-        there = self._entry_if_permitted(node, connection.segment, task.mac, connection.task_node)
-        back = there and self._entry_if_permitted(connection.task_node, connection.segment, client.mac, node)
-        if there is None or back is None:
-            return
-        if RequestedForwardingEntry(back.to, service.mac, node) in self._wanted:
-            yield _nat_entry(back.to, (client, service), (balancer, task), there)
-        if RequestedForwardingEntry(there.to, balancer.mac, node) in self._wanted:
-            yield _nat_entry(there.to, (task, balancer), (service, client), back)
+    ways: dict[Pair | Flow, FastPathEntry] = field(default_factory=dict)
+    ports: list[OpenedPort] = field(default_factory=list)
+    flow_names: dict[Step, tuple[str, str]] = field(default_factory=dict)
+    """For each translation that the kernel applies: its connection's two flows, as nft prints them."""
+
+
+def permitted_loss_and_nat_entries(statements: Mapping[str, ForwardingRequest]) -> PermittedWays:
+    """Return the entries with loss or NAT. ``statements`` maps each node to its latest message."""
+    permitted = PermittedWays()
+    if not any(statement.lossy or statement.translations for statement in statements.values()):
+        return permitted
+    finder = ChainFinder(statements)
+    if any(statement.lossy for statement in statements.values()):
+        permitted.ways |= (
+            way for way, _ in zip(_lossy_pairs(statements, finder), range(WAYS_MAX), strict=False)
+        )
+    for chains in finder.find_chains():
+        if not chains[0].steps[0][1].client.peer.port:
+            if not any(chain.there.mtu or chain.back.mtu for chain in chains):  # only ways apply losses
+                permitted.ports.append(_opened_port(chains))
+        elif len(permitted.ways) + 2 <= WAYS_MAX:
+            _add_connection(permitted, chains[0])
+    permitted.ports = list(_unambiguous_ports(permitted.ports))
+    return permitted
+
+
+def _lossy_pairs(
+    statements: Mapping[str, ForwardingRequest], finder: ChainFinder
+) -> Iterator[tuple[Pair, FastPathEntry]]:
+    for node, statement in statements.items():
+        for wanted in statement.wanted:
+            if (port := statement.ports.get(wanted.interface)) is None:
+                continue
+            owner, interface = finder.places.get((port.segment, wanted.mac), ("", 0))
+            passage = finder.passage(port.segment, node, owner) if owner == wanted.node else None
+            if passage is not None and passage.mtu:  # else it is a pair
+                yield (wanted.interface, wanted.mac), FastPathEntry(interface, *passage)
+
+
+def _add_connection(permitted: PermittedWays, chain: Chain) -> None:
+    permitted.ways |= _nat_entries(chain)
+    first, last = chain.steps[0][1], chain.steps[-1][1]
+    names = flow_name(first.client.peer, first.called), flow_name(last.server.peer, last.source)
+    permitted.flow_names |= dict.fromkeys(chain.steps, names)
+
+
+def _opened_port(chains: list[Chain]) -> OpenedPort:
+    servers = []
+    for chain in chains:
+        (_, there), ((interface, address, source, port, _), back) = _nat_entries(chain)
+        servers.append(PortServer(there, back, (interface, address, port, source)))
+    steps = chains[0].steps
+    called, timeout_s = steps[0][1].called, min(stated.timeout_s for _, stated in steps)
+    return OpenedPort(chains[0].client_interface, called.address, called.port, tuple(servers), timeout_s)
+
+
+def _unambiguous_ports(ports: list[OpenedPort]) -> Iterator[OpenedPort]:
+    """Yield the ports within the limit that share no server. A reply would not say which port it is for."""
+    uses, servers = Counter(server.reply for port in ports for server in port.servers), 0
+    for port in ports:
+        servers += len(port.servers)
+        if servers <= SERVERS_MAX and all(uses[server.reply] == 1 for server in port.servers):
+            yield port
+
+
+def _nat_entries(chain: Chain) -> list[tuple[Flow, FastPathEntry]]:
+    """Return the entries from the client to the server, and back."""
+    first, last = chain.steps[0][1], chain.steps[-1][1]
+    client, called, source, server = first.client.peer, first.called, last.source, last.server.peer
+    there, back = chain.client_interface, chain.server_interface
+    return [
+        _nat_entry(there, back, (client, called), (source, server), chain.there),
+        _nat_entry(back, there, (server, source), (called, client), chain.back),
+    ]
 
 
 def _nat_entry(
-    interface: int, old: tuple[TcpPeer, TcpPeer], new: tuple[TcpPeer, TcpPeer], way: FastPathEntry
+    interface: int, to: int, old: tuple[TcpPeer, TcpPeer], new: tuple[TcpPeer, TcpPeer], passage: Passage
 ) -> tuple[Flow, FastPathEntry]:
     ports = [0 if before.port == after.port else after.port for before, after in zip(old, new, strict=True)]
     rewrite = NatRewrite(new[1].mac, new[0].address, new[1].address, *ports)
     flow = interface, old[0].address, old[1].address, old[0].port, old[1].port
     old_ports = (peer.port for peer, new_port in zip(old, ports, strict=True) if new_port)
-    return flow, way._replace(rewrite=rewrite, replaced=(old[0].address, old[1].address, *old_ports))
+    return flow, FastPathEntry(to, *passage, rewrite, (old[0].address, old[1].address, *old_ports))

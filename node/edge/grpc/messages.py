@@ -209,6 +209,7 @@ def _fault_scope_to_protobuf(scope: Scope) -> Any:
         protocols=scope.protocols,
         ports=scope.ports,
         hosts=scope.hosts,
+        is_on_all_hosts=scope.is_on_all_hosts,
     )
 
 
@@ -222,7 +223,13 @@ def _parse_fault_scope(message: Any, kind: Kind) -> Scope:
     packets = tuple(message.containers), tuple(message.to), protocols, tuple(message.ports)
     planes = planes or default_planes(kind, selects_packets=any(packets))
     return Scope(
-        tuple(message.peers), direction, planes, tuple(message.networks), *packets, tuple(message.hosts)
+        tuple(message.peers),
+        direction,
+        planes,
+        tuple(message.networks),
+        *packets,
+        tuple(message.hosts),
+        message.is_on_all_hosts,
     )
 
 

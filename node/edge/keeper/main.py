@@ -22,6 +22,7 @@ from . import control_groups, files, messages, namespaces
 from .disk.requests import DiskRequestHandlers
 from .host_requests import HostRequestHandlers
 from .layer_requests import LayerRequestHandlers
+from .machine_requests import MachineRequestHandlers
 from .mounts import MountRequestHandlers
 from .networks import NetworkNamespaceManager
 from .programs import ContainerProcessManager
@@ -38,6 +39,7 @@ class Keeper:
         self._requests = (
             NetworkRequestHandlers(networks),
             HostRequestHandlers(networks, self._programs),
+            MachineRequestHandlers(networks),
             FileRequestHandlers(self._programs),
             MountRequestHandlers(self._programs),
             DiskRequestHandlers(self._programs),

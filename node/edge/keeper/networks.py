@@ -143,11 +143,17 @@ class NetworkNamespaceManager:
 
         Returns the file descriptors of a UDP and a TCP socket in it, for the container's DNS server.
         """
-        self.by_name[name] = ContainerNetworkNamespace(create_netns())
+        self.create_without_name_server(name, {**SETTINGS, "ipv4/ping_group_range": f"0 {self._last_group}"})
         with self.enter_namespace(self.by_name[name]):
-            set_link_up("lo")
-            devices.write_sysctls({**SETTINGS, "ipv4/ping_group_range": f"0 {self._last_group}"})
             return self._open_dns_sockets()
+
+    def create_without_name_server(self, name: str, sysctls: dict[str, str]) -> int:
+        """Create a network namespace with only a loopback interface, and return its file descriptor."""
+        network = self.by_name[name] = ContainerNetworkNamespace(create_netns())
+        with self.enter_namespace(network):
+            set_link_up("lo")
+            devices.write_sysctls(sysctls)
+        return network.namespace
 
     def _open_dns_sockets(self) -> list[int]:
         number = 53 if self._filter is None else 0

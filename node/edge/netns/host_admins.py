@@ -123,7 +123,7 @@ class HostNetworkAdmins:
 
     async def _take_over_once(self, sandbox: HostNetworkModeSandbox) -> None:
         if self._preparing is None:
-            self._parts.outside.on_traffic = partial(self._log.on_occasion, Occasion.REAL_MACHINE)
+            self._parts.outside.station.on_proxied = partial(self._log.on_occasion, Occasion.REAL_MACHINE)
             self._preparing = start_task(self._take_over(sandbox), "takeover of the host network")
         await asyncio.shield(self._preparing)
         self._tell_users()

@@ -148,6 +148,11 @@ class CrunRuntime:
             self._keeper.crash_listeners.append(self._crashed)
             return self._keeper
 
+    @property
+    def has_keeper(self) -> bool:
+        """Whether the keeper is running."""
+        return self._keeper is not None and not self._keeper.is_closed
+
     def fast_path_status(self) -> FastPathStatus:
         """Return whether this node's containers can use the fast path, and why not."""
         return read_fast_path_status(self._directory, self._keeper)

@@ -19,7 +19,7 @@ from ipaddress import ip_address
 from ...errors import Unavailable
 from ...interfaces import HostPort
 from ...tasks import start_task
-from .port_forwarding import Connect, TcpForwarder, UdpForwarder
+from .port_forwarding import Connect, Forwarder, make_forwarder
 
 ANY = "0.0.0.0"  # noqa: S104 - an emulated host's wildcard address; nothing binds to it here
 ANY_IPV6 = "::"
@@ -49,9 +49,11 @@ class MachinePortPublisher:
         self._lan_address = lan_address
         self._on_partly_open = on_partly_open
         self._open: dict[ForwardedMachinePort, None] = {}
+        self.make_forwarder: Callable[[HostPort, Connect], Forwarder] = make_forwarder
 
     def open_real_port(self, port: HostPort, connect: Connect) -> ForwardedMachinePort:
-        opened = ForwardedMachinePort(port, self._addresses_to_bind(port), connect, self._open)
+        forwarder = self.make_forwarder(port, connect)
+        opened = ForwardedMachinePort(port, self._addresses_to_bind(port), forwarder, self._open)
         is_elsewhere = port.service and opened.places  # every host routes to the same tasks
         is_explained = port.address == ANY_IPV6 and any(  # by its IPv4 half
             other.missing and other.port == replace(port, address=ANY, with_ipv6=False)
@@ -137,16 +139,14 @@ class ForwardedMachinePort:
         self,
         port: HostPort,
         places: list[Place],
-        connect: Connect,
+        forwarder: Forwarder,
         registry: dict[ForwardedMachinePort, None],
     ) -> None:
         self.port = port
         self.places: list[Place] = []
         self.missing: dict[Place, int] = {}
         """The addresses that could not be bound, each with its errno."""
-        self._forwarder = (
-            TcpForwarder(lambda _: connect()) if port.protocol == "tcp" else UdpForwarder(connect)
-        )
+        self._forwarder = forwarder
         self._registry = registry
         registry[self] = None
         for place in places:

@@ -11,9 +11,9 @@ import contextlib
 import errno
 import socket
 from collections.abc import Awaitable, Callable, Iterable
-from typing import Any
+from typing import Any, Protocol
 
-from ...interfaces import ProgramConnection
+from ...interfaces import HostPort, ProgramConnection
 from ...stack.relay import relay
 from ...stack.sockets import TextAddress
 from ...tasks import start_task
@@ -21,8 +21,6 @@ from .stream import SocketStream
 
 CLIENTS_MAX = 4096
 """Clients that one port serves at the same time."""
-HANDSHAKES_MAX = 64
-"""Concurrent connection attempts from one port into the simulation: more could overflow a small backlog."""
 ACCEPTED_MAX = 128
 """Connections accepted in a row, before other tasks get their turn."""
 BYTES_MAX = 65_536
@@ -35,6 +33,21 @@ AGAIN_S = 1.0
 Connect = Callable[[], Awaitable[ProgramConnection]]
 
 
+class Forwarder(Protocol):
+    """Serves the sockets of one port, and owns them."""
+
+    def serve(self, listening: Iterable[socket.socket], /) -> None:
+        """Start to serve the clients of more sockets."""
+
+    def close(self, *, ends_all: bool) -> None:
+        """Close the sockets. If ``ends_all`` is true, also close the established connections."""
+
+
+def make_forwarder(port: HostPort, connect: Connect) -> Forwarder:
+    """Return a forwarder that calls ``connect`` for each client of a port."""
+    return TcpForwarder(lambda _: connect()) if port.protocol == "tcp" else UdpForwarder(connect)
+
+
 class TcpForwarder:
     """Accepts TCP connections on real sockets, and proxies them into the emulated network.
 
@@ -44,7 +57,6 @@ class TcpForwarder:
 
     def __init__(self, connect: Callable[[TextAddress], Awaitable[ProgramConnection]]) -> None:
         self._connect = connect
-        self._handshakes = asyncio.Semaphore(HANDSHAKES_MAX)
         self._sockets: list[socket.socket] = []
         self._clients: dict[asyncio.Task[None], None] = {}
 
@@ -82,8 +94,7 @@ class TcpForwarder:
         client = SocketStream(connection)
         try:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            async with self._handshakes:
-                inside = await self._connect(connection.getsockname()[:2])
+            inside = await self._connect(connection.getsockname()[:2])
             with contextlib.closing(inside):
                 await relay(client, inside)
         except (OSError, asyncio.CancelledError):
@@ -154,7 +165,7 @@ class UdpForwarder:
                 while True:
                     await inside.write(await asyncio.wait_for(queue.get(), UDP_IDLE_S))
         except OSError as error:
-            if error.errno not in (errno.ECONNREFUSED, errno.EBADF):  # refused by a fault; closed meanwhile
+            if error.errno not in (errno.ECONNREFUSED, errno.EBADF, None):  # refused; closed; no keeper
                 raise
         finally:
             if client in self._clients and self._clients[client][0] is queue:  # else it was evicted

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import errno
 import socket
 import struct
+from typing import Self
 
 READ_BYTES_MAX = 256_000
 """About four super-frames."""
+_ICMP_ERRORS = errno.ECONNREFUSED, errno.EHOSTUNREACH, errno.ENETUNREACH, errno.EMSGSIZE
 
 
 class SocketStream:
@@ -23,7 +26,7 @@ class SocketStream:
         self._loop = asyncio.get_running_loop()
 
     @classmethod
-    async def connect(cls, unconnected: socket.socket, address: tuple[str, int]) -> SocketStream:
+    async def connect(cls, unconnected: socket.socket, address: tuple[str, int]) -> Self:
         """Connect a socket, and close it if that fails. Raises OSError."""
         stream = cls(unconnected)
         try:
@@ -59,3 +62,24 @@ class SocketStream:
             self._loop.remove_reader(self._socket)
             self._loop.remove_writer(self._socket)
             self._socket.close()
+
+
+class DatagramStream(SocketStream):
+    """Wraps a connected UDP socket. It ignores the ICMP errors for earlier datagrams."""
+
+    async def read(self, bytes_max: int = READ_BYTES_MAX) -> bytes:
+        while True:
+            try:
+                return await super().read(bytes_max)
+            except OSError as error:
+                if error.errno not in _ICMP_ERRORS:
+                    raise
+
+    async def write(self, data: bytes) -> None:
+        for _ in range(2):  # reporting an error takes the place of one attempt
+            try:
+                return await super().write(data)
+            except OSError as error:
+                if error.errno not in _ICMP_ERRORS:
+                    raise
+        return None

@@ -4,14 +4,12 @@ A packet from a client to a service's virtual IP becomes a packet from the balan
 translated back. The first packet of a connection picks the task. The NAT table has an entry for each
 direction, keyed by the five-tuple. Packets are rewritten as raw bytes, because parsing and serializing them
 takes five times as long.
-
-A busy, established TCP connection is "offloaded": the kernel's fast path may then rewrite its packets
-(node/edge/fast_path/ways.py), except for SYN, FIN and RST.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 from msgspec.structs import replace
@@ -22,18 +20,10 @@ from ...wire import ipv4, tcp, udp
 from ...wire.ipv4 import Packet
 from . import rewrite
 from .back_ends import BalancerBackendPool
-from .capacity import NatTableQuota, SourcePortAllocator
+from .capacity import NatTableQuota, SourcePortAllocator, TranslationTableFull
 from .flow import End, Flow, flow_in_icmp_error
 from .lifetimes import ESTABLISHED, OPENING, UDP, ConntrackState, conntrack_state_after_packet
-
-OFFLOAD_AFTER = 8
-"""The number of packets after which an established connection is offloaded.
-
-A single request and its response have fewer, and would gain nothing.
-"""
-OFFLOADED_MAX = 1024
-OFFLOADED_IDLE_S = 20.0
-"""An offloaded connection that is idle for longer makes room for others."""
+from .offloads import MACHINE_PORTS, OFFLOADED_IDLE_S, OffloadedConnections
 
 _PLAIN_HEADER = 0x45
 """Version 4, and a header without options."""
@@ -67,7 +57,6 @@ class TrackedConnection:
     lifetime: ConntrackState
     expiry: float = 0.0
     packets: int = 0
-    """Counts up to OFFLOAD_AFTER."""
     choices: int = 0
     """The number of tasks among which its task was chosen."""
 
@@ -113,9 +102,11 @@ class Balancer:
         """Services by virtual address. All their ports lead to the same port of a task."""
         self.published: dict[tuple[int, int], tuple[BalancerBackendPool, int]] = {}
         """Services by protocol and published port, with the port of their tasks."""
-        self.offloaded: dict[TrackedConnection, None] = {}
-        self.offloads_changed: Callable[[], None] | None = None
-        """Called when ``offloaded`` changes. While it is None, no connection is offloaded."""
+        self.offloads: OffloadedConnections[TrackedConnection] = OffloadedConnections()
+        self.machine_address = b""
+        """The address from which the real machine's connections come, if the fast path may open them."""
+        self.on_unknown_reply: Callable[[int], None] | None = None
+        """May adopt a connection of the real machine from a port for which an unknown packet has come."""
         self._rows: dict[Key, BalancerNatEntry] = {}
         self._capacity = NatTableQuota(self._remove_connection)
         self._ports = SourcePortAllocator()
@@ -130,6 +121,8 @@ class Balancer:
         if len(packet) < _BYTES_MIN.get(protocol, 1 << 16):
             return None
         row = self._rows.get(packet[9:10] + packet[12:24])
+        if self.on_unknown_reply is not None and (row is None or row.conversation.expiry <= now):
+            row = self._adopt_if_reply(packet, self.on_unknown_reply)
         if row is None or row.conversation.expiry <= now or _is_syn_for_unavailable_task(packet, row):
             row = self._track_new_connection(packet, now)
             if row is None:
@@ -145,9 +138,9 @@ class Balancer:
                 conversation.lifetime = conntrack_state_after_packet(
                     conversation.lifetime, flags, row.is_from_client
                 )
-                self.remove_from_fast_path(conversation)
-            elif conversation.packets < OFFLOAD_AFTER and conversation.lifetime is ESTABLISHED:
-                self._count_packet_and_offload_if_busy(conversation)
+                self.offloads.remove(conversation)
+            elif conversation.lifetime is ESTABLISHED:
+                self.offloads.count_packet(conversation)
         conversation.expiry = now + conversation.lifetime.seconds
         return _rewrite_packet(packet, row)
 
@@ -207,26 +200,29 @@ class Balancer:
         ``idle_s`` is the number of seconds since the kernel last saw a packet. A connection that has been
         idle for too long is taken off the fast path.
         """
-        if conversation in self.offloaded:
-            conversation.expiry = max(conversation.expiry, now - idle_s + ESTABLISHED.seconds)
-            if conversation.expiry - ESTABLISHED.seconds < now - OFFLOADED_IDLE_S:
-                self.remove_from_fast_path(conversation)
+        conversation.expiry = max(conversation.expiry, now - idle_s + ESTABLISHED.seconds)
+        if conversation.last_packet_at < now - OFFLOADED_IDLE_S:
+            self.offloads.remove(conversation)
 
-    def _count_packet_and_offload_if_busy(self, conversation: TrackedConnection) -> None:
-        if self.offloads_changed is not None and len(self.offloaded) < OFFLOADED_MAX:
-            conversation.packets += 1
-            # A published port has no container as its client, so the kernel never sees its packets.
-            if conversation.packets == OFFLOAD_AFTER and conversation.original.destination[0] in self.virtual:
-                self.offloaded[conversation] = None
-                self.offloads_changed()
+    def _adopt_if_reply(self, packet: bytes, adopt: Callable[[int], None]) -> BalancerNatEntry | None:
+        port = int.from_bytes(packet[22:24], "big")
+        if packet[9] == ipv4.PROTOCOL_TCP and packet[16:20] == self.own and port in MACHINE_PORTS:
+            adopt(port)
+        return self._rows.get(packet[9:10] + packet[12:24])
 
-    def remove_from_fast_path(self, conversation: TrackedConnection) -> None:
-        """Take a connection off the kernel's fast path, until it becomes busy enough to qualify again."""
-        conversation.packets = 0
-        if conversation in self.offloaded:
-            del self.offloaded[conversation]
-            if self.offloads_changed is not None:
-                self.offloads_changed()
+    def adopt_connection(self, original: Flow, task: bytes, last_packet_at: float) -> None:
+        """Add a TCP connection to a published port that the fast path has opened, unless its task is gone."""
+        back_ends, port = self.published[original.protocol, original.destination[1]]
+        reply = Flow(original.protocol, (task, port), (self.own, original.source[1]))
+        for flow in original, reply:
+            if (outdated := self._rows.get(flow.packed)) is not None:
+                self._remove_connection(outdated.conversation)
+        if task in dict(back_ends.list_backend_states()):
+            expiry = last_packet_at + ESTABLISHED.seconds
+            connection = TrackedConnection(original, reply, back_ends, ESTABLISHED, expiry)
+            connection.choices = back_ends.choices
+            with suppress(TranslationTableFull):  # its packets get a reset
+                self._add_connection(connection, last_packet_at)
 
     # -- the table --------------------------------------------------------------------------------
 
@@ -252,27 +248,34 @@ class Balancer:
         original = Flow(protocol, client, called)
         if (old := self._rows.get(original.packed)) is not None:
             self._remove_connection(old.conversation)
-        reply = Flow(protocol, task, (self.own, self._choose_source_port(protocol, client[1], task)))
+        reply = Flow(protocol, task, (self.own, self._choose_source_port(protocol, client, task)))
         lifetime = UDP if protocol == ipv4.PROTOCOL_UDP else OPENING
         conversation = TrackedConnection(original, reply, back_ends, lifetime, choices=back_ends.choices)
+        return self._add_connection(conversation, now)
+
+    def _add_connection(self, conversation: TrackedConnection, now: float) -> BalancerNatEntry:
+        original, reply = conversation.original, conversation.reply
         self._capacity.reserve_slot(conversation, now)
         row = self._rows[original.packed] = _make_nat_entry(conversation, original, reply.reversed)
         self._rows[reply.packed] = _make_nat_entry(conversation, reply, original.reversed)
         return row
 
-    def _choose_source_port(self, protocol: int, wanted: int, task: End) -> int:
+    def _choose_source_port(self, protocol: int, client: End, task: End) -> int:
         """Choose the source port for the balancer's connection to a task.
 
-        The client's source port, ``wanted``, is kept if it is free. Raises TranslationTableFull.
+        The client's source port is kept if it is free. Raises TranslationTableFull.
         """
+        is_other = protocol == ipv4.PROTOCOL_TCP and self.machine_address not in (b"", client[0])
 
         def is_free(port: int) -> bool:
+            if is_other and port in MACHINE_PORTS:
+                return False
             return Flow(protocol, task, (self.own, port)).packed not in self._rows
 
-        return self._ports.choose_free_port(wanted, is_free)
+        return self._ports.choose_free_port(client[1], is_free)
 
     def _remove_connection(self, conversation: TrackedConnection) -> None:
-        self.remove_from_fast_path(conversation)
+        self.offloads.remove(conversation)
         self._capacity.release_slot(conversation)
         for flow in (conversation.original, conversation.reply):
             self._rows.pop(flow.packed, None)

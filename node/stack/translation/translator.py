@@ -20,6 +20,7 @@ from ..interface import LOOPBACK
 from . import rewrite
 from .capacity import NatTableQuota, SourcePortAllocator, TranslationTableFull
 from .flow import End, Flow, flow_in_icmp_error, flow_of, owning_flow
+from .offloads import MACHINE_PORTS, OFFLOADED_IDLE_S, OffloadedConnections
 
 ICMP_S = 30.0
 UDP_S = 120.0
@@ -55,6 +56,7 @@ class NatFlowEntry:
     last_packet_at: float = 0.0
     is_established: bool = False
     """TCP only: both sides have sent packets, and neither a FIN or RST."""
+    packets: int = 0
 
     @property
     def client_address(self) -> bytes:
@@ -79,8 +81,17 @@ class NatTable:
     """
 
     def __init__(
-        self, find_published: FindPublished, is_taken: IsTaken, observers: Sequence[DecisionObserver] = ()
+        self,
+        find_published: FindPublished,
+        is_taken: IsTaken,
+        observers: Sequence[DecisionObserver] = (),
+        may_offload: Callable[[NatFlowEntry], bool] = lambda row: False,
     ) -> None:
+        self.offloads = OffloadedConnections(may_offload)
+        self.on_unknown_reply: Callable[[int], None] = lambda port: None
+        """May add a connection of the real machine from this port, when a packet for the port is unknown."""
+        self.on_proxied: Callable[[NatFlowEntry], None] = lambda row: None
+        """Called by add_proxied_connection()."""
         self._observers = observers
         self._find_published = find_published
         self._is_taken = is_taken
@@ -100,11 +111,15 @@ class NatTable:
         flow = flow_of(packet)
         if flow is None:
             return PacketAfterDnat(packet)
-        row = self._find_unexpired(flow, now)
+        row = self.find_or_take_over(flow, now)
         if row is not None:
+            is_new = not (row.has_packets or row.is_answer)  # add_proxied_connection() has made it
             _refresh_timeout(row, packet, now)
+            if flow.protocol == ipv4.PROTOCOL_TCP and row.other is not None:
+                first = row.other if row.is_answer else row
+                (self.offloads.count_packet if row.is_established else self.offloads.remove)(first)
             if self._observers:
-                self.record_rewrite(row, is_local=interface == LOOPBACK)
+                self.record_rewrite(row, is_local=interface == LOOPBACK, is_new=is_new)
             if row.destination is not None:
                 packet = rewrite.with_destination(packet, row.destination)
             return PacketAfterDnat(packet, row, is_known=True)
@@ -118,6 +133,14 @@ class NatTable:
         _refresh_timeout(row, packet, now)
         self.record_rewrite(row, is_local=interface == LOOPBACK, is_new=True)
         return PacketAfterDnat(rewrite.with_destination(packet, served), row)
+
+    def find_or_take_over(self, flow: Flow, now: float) -> NatFlowEntry | None:
+        """Return the entry of an incoming flow, which may be a reply on a connection of the fast path."""
+        row = self.find_entry(flow, now)
+        if row is None and flow.protocol == ipv4.PROTOCOL_TCP and flow.destination[1] in MACHINE_PORTS:
+            self.on_unknown_reply(flow.destination[1])
+            return self.find_entry(flow, now)
+        return row
 
     def record_rewrite(self, row: NatFlowEntry, *, is_local: bool = False, is_new: bool = False) -> None:
         """Tell the observers that ``row`` translates a packet. Call it before the packet is sent on.
@@ -205,6 +228,25 @@ class NatTable:
             entries.append(entry)
         return self._add_connection(entries[0], entries[1], now)
 
+    def add_proxied_connection(self, first: Flow, onward: Flow, now: float, *, is_established: bool) -> None:
+        """Have a connection go on as ``onward``, or from another free port. Raises TranslationTableFull."""
+        if (outdated := self._rows.get(first)) is not None:
+            self.remove_connection(outdated)
+        address = onward.source[0]
+        reply = onward.reply_flow_after_snat((address, self._choose_source_port(onward, address)))
+        row = self.adopt_connection(first, reply, now)
+        for entry in filter(None, (row, row.other)):
+            entry.has_packets = is_established
+        self.on_proxied(row)
+
+    def extend_connection_timeout(self, row: NatFlowEntry, idle_s: float, now: float) -> None:
+        """Keep an offloaded connection from expiring. Its last packet in the kernel was ``idle_s`` ago."""
+        for entry in filter(None, (row, row.other)):
+            entry.last_packet_at = max(entry.last_packet_at, now - idle_s)
+            entry.expiry = entry.last_packet_at + TCP_S
+        if row.last_packet_at < now - OFFLOADED_IDLE_S:
+            self.offloads.remove(row)
+
     def unexpired_connections(self, now: float) -> list[NatFlowEntry]:
         """Return the client-to-server NAT entry of each unexpired connection, oldest first."""
         return [row for row in self._rows.values() if not row.is_answer and row.expiry > now]
@@ -215,6 +257,7 @@ class NatTable:
             if gone is None:
                 continue
             self._capacity.release_slot(gone)
+            self.offloads.remove(gone)
             if self._rows.get(gone.flow) is gone:
                 del self._rows[gone.flow]
                 self.on_removed(gone)
@@ -228,7 +271,7 @@ class NatTable:
 
     def _translate_icmp_error(self, packet: Packet, quoted: Flow, now: float) -> PacketAfterDnat:
         """Translate an ICMP error according to the connection of the packet that it quotes."""
-        row = self._find_unexpired(quoted.reversed, now)
+        row = self.find_entry(quoted.reversed, now)
         if row is None:
             return PacketAfterDnat(packet)
         self.record_rewrite(row)
@@ -269,7 +312,8 @@ class NatTable:
 
     # -- the table --------------------------------------------------------------------------------
 
-    def _find_unexpired(self, flow: Flow, now: float) -> NatFlowEntry | None:
+    def find_entry(self, flow: Flow, now: float) -> NatFlowEntry | None:
+        """Return the entry of a flow, unless it has expired."""
         row = self._rows.get(flow)
         if row is not None and row.expiry <= now:
             self.remove_connection(row)
@@ -277,7 +321,7 @@ class NatTable:
         return row
 
     def _add_connection(self, row: NatFlowEntry, answer: NatFlowEntry, now: float) -> NatFlowEntry:
-        if (clashing := self._find_unexpired(answer.flow, now)) is not None:
+        if (clashing := self.find_entry(answer.flow, now)) is not None:
             if not clashing.is_ending:
                 raise TranslationTableFull
             self.remove_connection(clashing)

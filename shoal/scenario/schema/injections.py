@@ -68,7 +68,8 @@ def fault_injection_requests(
         if step.containers and not containers:
             continue
         way = Direction.OUTGOING if _covers_all_node_pairs(step, chosen) else direction
-        scope = Scope(peers, way, chosen, step.networks, containers, step.to, step.protocols, step.ports)
+        packets = containers, step.to, step.protocols, step.ports
+        scope = Scope(peers, way, chosen, step.networks, *packets, is_on_all_hosts=not node_groups_of(step))
         yield node, FaultInjectionRequest(kind, scope, step.lasts, step.id)
 
 

@@ -22,9 +22,9 @@ from shoal.node.model.failpoint import OPEN, PacketFaultEffect
 from shoal.node.stack.balancing_sandbox import LoadBalancerSandbox
 from shoal.node.stack.echo import EchoReply
 from shoal.node.stack.sandbox import Sandbox
-from shoal.node.stack.translation import balancer as balancer_module
 from shoal.node.stack.translation.back_ends import BalancerBackendPool
 from shoal.node.stack.translation.balancer import Balancer, NoBackendAvailable
+from shoal.node.stack.translation.offloads import OFFLOAD_AFTER
 from shoal.simulator.loop import run
 from tests.node.stack.test_sandbox import Room, soon
 
@@ -310,20 +310,20 @@ def test_a_packet_shorter_than_its_header_is_a_counted_drop(packet: bytes) -> No
 def offloaded() -> tuple[Balancer, BalancerBackendPool]:
     """A balancer with one connection, which has sent enough packets at time 0."""
     balancer, back_ends = table("10.0.1.5")
-    balancer.offloads_changed = lambda: None
-    for flags in ["S"] + ["A"] * (balancer_module.OFFLOAD_AFTER + 1):
-        assert not balancer.offloaded
+    balancer.offloads.on_change = lambda: None
+    for flags in ["S"] + ["A"] * (OFFLOAD_AFTER + 1):
+        assert not balancer.offloads.connections
         balancer.translate_packet(packet(TCP(sport=5000, dport=80, flags=flags), CLIENT, SERVICE), 0.0)
     return balancer, back_ends
 
 
 def test_an_offloaded_connection_expires_900_s_after_its_last_packet_in_the_kernel() -> None:
     balancer, _ = offloaded()
-    (connection,) = balancer.offloaded
+    (connection,) = balancer.offloads.connections
     balancer.extend_connection_timeout(connection, 3.0, 503.0)
-    assert balancer.offloaded
+    assert balancer.offloads.connections
     balancer.extend_connection_timeout(connection, float("inf"), 540.0)
-    assert not balancer.offloaded
+    assert not balancer.offloads.connections
     assert (balancer.unexpired_connections(1399.0), balancer.unexpired_connections(1400.0)) == (
         [connection],
         [],
@@ -333,7 +333,7 @@ def test_an_offloaded_connection_expires_900_s_after_its_last_packet_in_the_kern
 def test_an_offload_ends_with_its_connection_or_its_task() -> None:
     balancer, _ = offloaded()
     balancer.translate_packet(packet(TCP(sport=5000, dport=80, flags="FA"), CLIENT, SERVICE), 1.0)
-    assert not balancer.offloaded
+    assert not balancer.offloads.connections
     balancer, back_ends = offloaded()
     balancer.remove_connections_to_task(back_ends, parse_ipv4("10.0.1.5"))
-    assert not balancer.offloaded
+    assert not balancer.offloads.connections

@@ -25,13 +25,13 @@ def task_after(balancer: Balancer, flags: str, port: int, client: str = CLIENT, 
 @pytest.mark.parametrize("earlier", ["S", "S A FA", "S A R", "S" + " A" * 10])
 def test_a_reused_port_does_not_lead_to_a_stopping_task(earlier: str, is_published: bool) -> None:
     balancer, back_ends = table("10.0.1.5", "10.0.1.6")
-    balancer.offloads_changed = lambda: None
+    balancer.offloads.on_change = lambda: None
     if is_published:
         balancer.published[6, 80] = balancer.virtual.pop(parse_ipv4(SERVICE)), 80
     assert [task_after(balancer, earlier, 5000) for _ in range(2)] == ["10.0.1.5"] * 2
     back_ends.add_or_update(parse_ipv4("10.0.1.5"), takes_new=False)
     assert task_after(balancer, "S A", 5000) == "10.0.1.6"
-    assert not balancer.offloaded
+    assert not balancer.offloads.connections
 
 
 def test_a_udp_flow_stays_with_a_stopping_task_until_it_is_gone() -> None:

@@ -1,0 +1,331 @@
+"""The relay: a process that joins the real machine's TCP connections to connections on the hosts' LAN.
+
+It accepts clients on listening sockets of the real machine, and runs in a network namespace whose only
+interface is on the LAN (node/real_machine). Every request of a load test passes here twice, so it uses
+epoll(7) directly: asyncio would cost more than the kernel's own work. Bulk data moves through a pipe with
+splice(2), without a copy.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import fcntl
+import os
+import select
+import socket
+import struct
+import time
+from dataclasses import dataclass, field
+from typing import Any
+
+from . import messages
+
+CLIENTS_MAX = 4096
+"""Clients that one port serves at the same time. A full port gives up its oldest unanswered handshake."""
+ACCEPTED_MAX = 16
+"""Connections accepted in a row, before the others get their turn."""
+READ_BYTES = 32_768
+"""A read that fills this buffer makes its direction change to splice(2), until a read is shorter."""
+PIPE_BYTES, PIPES_MAX = 1 << 20, 16
+"""An ordinary user may have 64 MiB in pipes (pipe(7)). Without a pipe, data is copied."""
+LAST_READS_MAX = 64
+"""Reads from a server whose port closes. The limit ends a server that goes on sending."""
+RETRY_S = 1.0
+"""Pause before the next accept(2) when file descriptors or memory have run out."""
+
+_READABLE, _WRITABLE = select.EPOLLIN, select.EPOLLOUT
+_RESET_ON_CLOSE = struct.pack("ii", 1, 0)
+
+Pipe = tuple[int, int]
+
+
+@dataclass(eq=False, slots=True)
+class _Port:
+    target: tuple[str, int]
+    hides_resets: bool
+    listeners: list[socket.socket] = field(default_factory=list)
+    servers: dict[_End, None] = field(default_factory=dict)
+    """The LAN's end of each connection, the oldest first."""
+
+
+class _End:
+    """One of the two sockets of a relayed connection, with the data that was read from it."""
+
+    __slots__ = (
+        "events",
+        "fd",
+        "has_ended",
+        "is_bulk",
+        "is_connected",
+        "is_passed_on",
+        "peer",
+        "pipe",
+        "piped",
+        "port",
+        "socket",
+        "unsent",
+    )
+
+    def __init__(self, opened: socket.socket, port: _Port, *, is_connected: bool) -> None:
+        self.socket, self.fd, self.port = opened, opened.fileno(), port
+        self.is_connected = is_connected
+        self.peer = self
+        self.events = _READABLE
+        self.is_bulk = self.has_ended = False
+        self.is_passed_on = False
+        """Whether the peer has been shut down for writing, because this end has ended."""
+        self.unsent = b""
+        self.pipe: Pipe | None = None
+        self.piped = 0
+        """The bytes that wait in ``pipe``."""
+
+
+class Relay:
+    """Serves the ports that the node sends on ``control``, until the node closes that socket."""
+
+    def __init__(self, control: socket.socket) -> None:
+        self._control = control
+        self._poll = select.epoll()
+        self._poll.register(control, _READABLE)
+        self._ports: dict[int, _Port] = {}
+        self._listeners: dict[int, tuple[socket.socket, _Port]] = {}
+        self._paused: list[int] = []
+        self._resume_at = 0.0
+        self._ends: dict[int, _End] = {}
+        self._free_pipes: list[Pipe] = []
+        self._pipes = 0
+
+    def serve(self) -> None:
+        """Relay connections until the node closes the control socket."""
+        poll, ends = self._poll.poll, self._ends
+        while True:
+            for fd, events in poll(RETRY_S if self._paused else -1):
+                end = ends.get(fd)
+                if end is None:
+                    if fd in self._listeners:
+                        self._accept_clients(*self._listeners[fd])
+                    elif fd == self._control.fileno() and not self._handle_message():
+                        return
+                    continue
+                try:
+                    if end.events & _WRITABLE and events != _READABLE:
+                        self._flush(end.peer)
+                    if end.events & _READABLE and events != _WRITABLE:
+                        self._forward(end)
+                except BlockingIOError:
+                    pass  # the event was for an earlier socket with this descriptor
+                except OSError:
+                    self._close(end, resets=True)
+            if self._paused and time.monotonic() >= self._resume_at:
+                self._resume_accepting()
+
+    # -- ports ------------------------------------------------------------------------------------
+
+    def _handle_message(self) -> bool:
+        message, fds = messages.receive(self._control)
+        if message is None:
+            return False
+        if "close" in message:
+            self._close_port(self._ports.pop(message["close"]), ends_all=message["ends_all"])
+            messages.send(self._control, {"closed": message["close"]}, ())
+        else:
+            self._add_listeners(message, fds)
+        return True
+
+    def _add_listeners(self, message: dict[str, Any], fds: list[int]) -> None:
+        target = message["address"], message["port"]
+        port = self._ports.setdefault(message["serve"], _Port(target, message["hides_resets"]))
+        for fd in fds:
+            listener = socket.socket(fileno=fd)
+            listener.setblocking(False)
+            listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # its clients inherit this
+            port.listeners.append(listener)
+            self._listeners[fd] = listener, port
+            self._poll.register(fd, _READABLE)
+
+    def _close_port(self, port: _Port, *, ends_all: bool) -> None:
+        for listener in port.listeners:
+            self._poll.unregister(listener)  # closing would not do that while the node has the socket too
+            del self._listeners[listener.fileno()]
+            listener.close()
+        for server in list(port.servers) if ends_all else ():
+            self._drain(server)
+            self._close(server, resets=True)
+
+    def _drain(self, server: _End) -> None:
+        """Pass on a server's last words, which have arrived but are still unread."""
+        with contextlib.suppress(OSError):
+            for _ in range(LAST_READS_MAX):
+                if server.events & _READABLE:
+                    self._forward(server)
+
+    def _accept_clients(self, listener: socket.socket, port: _Port) -> None:
+        for _ in range(ACCEPTED_MAX):
+            try:
+                client, _ = listener.accept()
+            except (BlockingIOError, ConnectionAbortedError):
+                return
+            except OSError:
+                self._poll.modify(listener, 0)
+                self._paused.append(listener.fileno())
+                self._resume_at = time.monotonic() + RETRY_S
+                return
+            self._connect(client, port)
+
+    def _resume_accepting(self) -> None:
+        for fd in self._paused:
+            if fd in self._listeners:
+                self._poll.modify(fd, _READABLE)
+        self._paused.clear()
+
+    # -- connections ------------------------------------------------------------------------------
+
+    def _connect(self, client: socket.socket, port: _Port) -> None:
+        """Begin a client's connection on the LAN. Until that is established, writing to it would block."""
+        try:
+            if len(port.servers) >= CLIENTS_MAX:
+                self._give_up_oldest_handshake(port)
+            server = socket.socket(socket.AF_INET, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
+        except OSError:
+            _reset(client)
+            return
+        client.setblocking(False)
+        server.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if server.connect_ex(port.target) not in (0, errno.EINPROGRESS):
+            server.close()
+            _reset(client)
+            return
+        outer, inner = _End(client, port, is_connected=True), _End(server, port, is_connected=False)
+        outer.peer, inner.peer = inner, outer
+        port.servers[inner] = None
+        for end in outer, inner:
+            self._ends[end.fd] = end
+            self._poll.register(end.fd, _READABLE)
+
+    def _give_up_oldest_handshake(self, port: _Port) -> None:
+        """Make room in a full port. Raises OSError if all its connections are established."""
+        for server in port.servers:
+            if not _is_connected(server):
+                self._close(server, resets=True)
+                return
+        raise OSError(errno.EMFILE, "the port has too many clients")
+
+    def _forward(self, end: _End) -> None:
+        """Read from an end, and write to its peer. Raises OSError."""
+        try:
+            if end.is_bulk and (pipe := self._take_pipe()) is not None:
+                self._splice(end, pipe)
+                return
+            data = os.read(end.fd, READ_BYTES)
+        except ConnectionResetError:
+            if not (end.port.hides_resets and end in end.port.servers):
+                raise
+            data = b""
+            end.is_connected = True
+        if not data:
+            end.has_ended = True
+            self._flush(end)
+            return
+        end.is_bulk = len(data) == READ_BYTES
+        try:
+            written = os.write(end.peer.fd, data)
+        except BlockingIOError:
+            written = 0
+        if written < len(data):
+            end.unsent = data[written:]
+            self._update_events(end)
+
+    def _splice(self, end: _End, pipe: Pipe) -> None:
+        try:
+            moved = os.splice(end.fd, pipe[1], PIPE_BYTES, flags=os.SPLICE_F_NONBLOCK)
+        except OSError:
+            self._free_pipes.append(pipe)
+            raise
+        end.pipe, end.piped = pipe, moved
+        end.is_bulk, end.has_ended = moved >= READ_BYTES, not moved
+        self._flush(end)
+
+    def _flush(self, end: _End) -> None:
+        """Write what was read from an end to its peer, and then pass on its EOF. Raises OSError."""
+        peer = end.peer
+        with contextlib.suppress(BlockingIOError):
+            if end.unsent:
+                end.unsent = end.unsent[os.write(peer.fd, end.unsent) :]
+            elif end.pipe is not None and end.piped:
+                end.piped -= os.splice(end.pipe[0], peer.fd, end.piped, flags=os.SPLICE_F_NONBLOCK)
+        if end.pipe is not None and not end.piped:
+            self._free_pipes.append(end.pipe)
+            end.pipe = None
+        if end.has_ended and not end.is_passed_on:
+            if peer.is_passed_on:
+                self._close(end, resets=False)
+                return
+            if _is_connected(peer):  # a shutdown would abort the handshake
+                end.is_passed_on = True
+                peer.socket.shutdown(socket.SHUT_WR)
+            elif error := peer.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+                raise OSError(error, os.strerror(error))
+        self._update_events(end)
+
+    def _update_events(self, either: _End) -> None:
+        """Read an end only while its peer has taken everything, which passes back pressure on."""
+        for end in either, either.peer:
+            peer = end.peer
+            events = 0 if end.has_ended or end.unsent or end.piped else _READABLE
+            if peer.unsent or peer.piped or (peer.has_ended and not peer.is_passed_on):
+                events |= _WRITABLE
+            if events == end.events:
+                continue
+            if not events:
+                self._poll.unregister(end.fd)  # epoll would report a hang-up again and again
+            elif end.events:
+                self._poll.modify(end.fd, events)
+            else:
+                self._poll.register(end.fd, events)
+            end.events = events
+
+    def _close(self, either: _End, *, resets: bool) -> None:
+        if self._ends.get(either.fd) is not either:
+            return
+        for end in either, either.peer:
+            del self._ends[end.fd]
+            end.port.servers.pop(end, None)
+            end.events = 0
+            if end.pipe is not None:  # it holds data, so nobody else can use it
+                self._pipes -= 1
+                os.close(end.pipe[0])
+                os.close(end.pipe[1])
+            if resets and not end.peer.is_passed_on:
+                _reset(end.socket)
+            else:
+                end.socket.close()
+
+    def _take_pipe(self) -> Pipe | None:
+        if self._free_pipes:
+            return self._free_pipes.pop()
+        if self._pipes >= PIPES_MAX:
+            return None
+        try:
+            pipe = os.pipe()
+        except OSError:
+            return None
+        self._pipes += 1
+        with contextlib.suppress(OSError):  # a smaller pipe is only slower
+            fcntl.fcntl(pipe[1], fcntl.F_SETPIPE_SZ, PIPE_BYTES)
+        return pipe
+
+
+def _is_connected(end: _End) -> bool:
+    """Return whether an end's handshake is over, and remember it."""
+    if not end.is_connected:
+        with contextlib.suppress(OSError):
+            end.socket.getpeername()
+            end.is_connected = True
+    return end.is_connected
+
+
+def _reset(opened: socket.socket) -> None:
+    with contextlib.suppress(OSError):
+        opened.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET_ON_CLOSE)
+    opened.close()
