@@ -9,7 +9,7 @@ import re
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import AsyncExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
-from typing import TypeVar
+from typing import Protocol, TypeVar
 
 import click
 
@@ -124,6 +124,18 @@ def split_destination(destination: str) -> tuple[str, str]:
             f'"{destination}": the port must be a number, as in {join_address_and_port(host, 80)}'
         )
     return host, port
+
+
+class NamedSender(Protocol):
+    """The sender of a probe, as a trace shows it."""
+
+    @property
+    def container(self) -> str:
+        """Its name."""
+
+    @property
+    def route(self) -> str:
+        """Why its first packet goes where it goes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -281,7 +293,7 @@ async def capture_during(cluster: Cluster, work: Callable[[], Result]) -> tuple[
 
 
 def path_of_probe(
-    capture: ClusterCapture, sender: ProbeSender, probe: Probe, code: int, output: str
+    capture: ClusterCapture, sender: NamedSender, probe: Probe, code: int, output: str
 ) -> PacketPath:
     """Return the path of a probe in a capture. ``code`` and ``output`` are those of its program."""
     cluster, steps, missed = capture.cluster, capture.steps, capture.missed

@@ -9,6 +9,7 @@ import click
 import msgspec
 
 from shoal.advice.suggestions import suggested_command
+from shoal.cli.machine_trace import trace_from_machine
 from shoal.cli.output import json_option, name_option, print_json, print_next_step, warn_of_slow_path
 from shoal.cli.packet_trace import trace
 from shoal.cli.parameter_types import NODE
@@ -20,10 +21,10 @@ from shoal.cluster.record import require_running_cluster
 
 @click.command()
 @click.argument("source", metavar="HOST/CONTAINER", type=NODE)
-@click.argument("destination", metavar="DESTINATION[:PORT]")
+@click.argument("destination", metavar="DESTINATION[:PORT]", required=False)
 @name_option
 @json_option
-def command(source: str, destination: str, name: str, as_json: bool) -> None:
+def command(source: str, destination: str | None, name: str, as_json: bool) -> None:
     """Send one ping, or open one TCP connection, and show every hop of its packets.
 
     \b
@@ -31,15 +32,19 @@ def command(source: str, destination: str, name: str, as_json: bool) -> None:
     shoal trace node-3/probe web
     shoal trace node-3/probe 192.168.65.2:8080       connect to a published port
     shoal trace node-1/probe "[fd00:1::2]:80"        connect over IPv6
+    shoal trace localhost:8080                       connect from your own machine
     """
     cluster = require_running_cluster(name)
     node, slash, container = source.partition("/")
-    if not slash or not container:
+    if destination is None:
+        walk = trace_from_machine(cluster, source)
+        node = walk.steps[0].node if walk.steps else cluster.nodes[0].config.name
+    elif not slash or not container:
         raise click.UsageError("name a host and a container, as in node-1/web")
-    entry = cluster.node_by_name(node)
-    walk = trace(
-        cluster, entry, resolve_container_names(container, list_node_containers(entry) or ())[0], destination
-    )
+    else:
+        entry = cluster.node_by_name(node)
+        found, *_ = resolve_container_names(container, list_node_containers(entry) or ())
+        walk = trace(cluster, entry, found, destination)
     if as_json:
         for warning in warnings_about(walk):
             click.echo(warning, err=True)
