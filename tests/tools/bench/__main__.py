@@ -29,7 +29,7 @@ ALIASES = {
     "direct": ("overhead", "tcp"),
     "disks": ("fsync-always", "fsync-no"),
     "judge": ("judge-etcd", "judge-kv", "judge-every-key"),
-    "paths": ("tcp", "ports", "ipv6", "overhead"),
+    "paths": ("tcp", "shell-ports", "ports", "ipv6", "overhead"),
     "ping": ("overhead",),
     "run": ("containers",),
     "services": ("requests", "ports", "update"),

@@ -1,8 +1,7 @@
-"""Real containers on each path of a packet: under faults, to services and ports, and in a scenario."""
+"""Real containers on each path of a packet: under faults, to services, and in a scenario."""
 
 from __future__ import annotations
 
-import socket
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -32,14 +31,14 @@ PINGS, INTERVAL_S, FLOOD_PINGS = 50, 0.02, 3000
 SCENARIO = "{title: Nothing breaks, nodes: 2, lasts: 5m}"
 
 
-def sets(client: networks.Run, target: str) -> Callable[[], float]:
+def sets(client: networks.Run, target: str, *options: str) -> Callable[[], float]:
     """Return a measurement of requests that takes about a second, however fast the path is."""
     rate = 0.0
 
     def measure() -> float:
         nonlocal rate
-        rate = rate or requests_per_second(client, target, SETS_MIN)  # this also warms the path up
-        rate = requests_per_second(client, target, max(SETS_MIN, round(rate)))
+        rate = rate or requests_per_second(client, target, SETS_MIN, *options)  # this also warms the path up
+        rate = requests_per_second(client, target, max(SETS_MIN, round(rate)), *options)
         return rate
 
     return measure
@@ -120,27 +119,6 @@ def tcp() -> Iterator[Ways]:
         }
 
 
-def _free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as held:
-        return int(held.getsockname()[1])
-
-
-@contextmanager
-def ports() -> Iterator[Ways]:
-    """To the published ports of host 2, which has the container and the task."""
-    with two_containers() as (up, near, far):
-        task = up.service(2, "served", "-p", f"{(of_service := _free_port())}:{IPERF_PORT}")
-        container = up.container(2, "published", "-p", f"{(port := _free_port())}:{IPERF_PORT}")
-        host = output(up.docker(2, "info", "--format", "{{.Swarm.NodeAddr}}")).strip()
-        yield {
-            "shell-container": partial(tcp_mbit, networks.start, container, "127.0.0.1", port),
-            "shell-service": partial(tcp_mbit, networks.start, task, "127.0.0.1", of_service),
-            "direct": partial(tcp_mbit, near, far, "far"),
-            "host-container": partial(tcp_mbit, near, container, host, port),
-            "host-service": partial(tcp_mbit, near, task, host, of_service),
-        }
-
-
 @contextmanager
 def unobserved() -> Iterator[Ways]:
     """Requests and TCP in both versions: on the fast path, and through both NATs and the routing mesh."""
@@ -148,7 +126,7 @@ def unobserved() -> Iterator[Ways]:
         ways: Ways = {}
         for name, version in ("checkout", CHECKOUT), ("release", RELEASE):
             up, near, far = stack.enter_context(two_containers(version))
-            port = _free_port()
+            port = networks.free_port()
             task = up.service(2, "served", "-p", f"{port}:{IPERF_PORT}", "-p", "6379:6379")
             stack.enter_context(redis(far))
             stack.enter_context(redis(task))
@@ -208,11 +186,6 @@ kernel's VXLAN, or by vde_plug, a switch in C that sends each frame as a datagra
         ),
     ),
 )
-_PUBLISHED = tuple(
-    Row(f"to a published port of a {kind}, from {place}", "Mbit/s", f"{way}-{kind}", "direct", least=0.1)
-    for way, place in {"shell": "the user's shell", "host": "another host"}.items()
-    for kind in ("container", "service")
-)
 _UNOBSERVED = tuple(
     Row(f"{what}, against the release", unit, f"checkout-{way}", f"release-{way}", least=RATE_MIN)
     for what, unit, way in (
@@ -240,7 +213,6 @@ iperf3 sends data over one TCP connection for a second. The hosts and the baseli
                 Row("under `delay 1ms`, against vde_plug", "Mbit/s", "delay", "vde", least=4),
             ),
         ),
-        Benchmark("ports", ports, _PUBLISHED),
         Benchmark("unobserved", unobserved, _UNOBSERVED),
         Benchmark(
             "ipv6", ipv6, (Row("IPv6 on a bridge, against IPv4", "Mbit/s", "ipv6", "ipv4", least=0.9),)

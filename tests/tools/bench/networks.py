@@ -14,6 +14,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import statistics
 import subprocess
 from collections.abc import Callable, Iterator
@@ -29,6 +30,7 @@ PROGRAMS = {
     "go": "golang-go",
     "iperf3": "iperf3",
     "nft": "nftables",
+    "pasta": "passt",
     "ping": "iputils-ping",
     "redis-server": "redis-server",
     "vde_plug": "vdeplug",
@@ -72,6 +74,12 @@ def require(*programs: str) -> None:
     """Fail with the package to install if one of these PROGRAMS is missing."""
     for program in programs:
         assert shutil.which(program), f"{program} is missing: install the package {PROGRAMS[program]}"
+
+
+def free_port() -> int:
+    """Return a TCP port of this machine that nobody uses."""
+    with socket.create_server(("127.0.0.1", 0)) as held:
+        return int(held.getsockname()[1])
 
 
 def start(*command: str) -> subprocess.Popen[str]:
@@ -127,6 +135,10 @@ class Cluster:
     def pid(self) -> int:
         """The supervisor, from which the nodes and etcd descend."""
         return require_running_cluster(self.name).supervisor.pid
+
+    def underlay_address(self, host: int) -> str:
+        """Return the address at which this machine reaches the published ports of a host."""
+        return require_running_cluster(self.name).node_by_name(f"node-{host}").config.underlay_address
 
     def shoal(self, *words: str) -> subprocess.Popen[str]:
         """Start a `shoal` command for this cluster."""
@@ -191,12 +203,12 @@ def two_containers(version: Version = CHECKOUT) -> Iterator[tuple[Cluster, Run, 
         yield up, up.container(1, "near", "--network", "app"), up.container(2, "far", "--network", "app")
 
 
-def tcp_mbit(client: Run, server: Run, target: str, port: int = IPERF_PORT) -> float:
-    """Megabits a second that arrive in a second of iperf3."""
+def tcp_mbit(client: Run, server: Run, target: str, port: int = IPERF_PORT, *options: str) -> float:
+    """Megabits a second that arrive in a second of iperf3, whose client gets the ``options``."""
     require("iperf3")
     serving = server("iperf3", "--server", "--one-off", "--forceflush")
     wait_for(serving, "listening")
-    sending = client("iperf3", "--json", "--time", "1", "--client", target, "--port", str(port))
+    sending = client("iperf3", "--json", "--time", "1", "--client", target, "--port", str(port), *options)
     report = json.loads(output(sending))
     assert "error" not in report, report["error"]
     serving.communicate()
@@ -223,7 +235,9 @@ def redis(server: Run) -> Iterator[None]:
         serving.communicate()
 
 
-def requests_per_second(client: Run, target: str, requests: int) -> float:
-    """SET requests of redis-benchmark, with its 50 clients."""
-    text = output(client("redis-benchmark", "-h", target, "-t", "set", "-n", str(requests), "--csv"))
+def requests_per_second(client: Run, target: str, requests: int, *options: str) -> float:
+    """SET requests of redis-benchmark, by default with its 50 clients."""
+    text = output(
+        client("redis-benchmark", "-h", target, "-t", "set", "-n", str(requests), "--csv", *options)
+    )
     return float(text.splitlines()[-1].split(",")[1].strip('"'))

@@ -7,6 +7,7 @@ from tests.tools.bench import (
     bench_judge,
     bench_launches,
     bench_paths,
+    bench_ports,
     bench_searches,
     bench_seeds,
     bench_start,
@@ -18,6 +19,7 @@ from tests.tools.bench import (
 SECTIONS = (
     bench_paths.REQUESTS,
     bench_paths.BULK,
+    bench_ports.SECTION,
     bench_launches.SECTION,
     bench_switchboard.SECTION,
     bench_judge.SECTION,
