@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -16,10 +16,12 @@ from shoal.trial.evidence.calls import SIZE_SHARE, Call, Link, has_size_like, is
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.tree import CallTree
 
+PLACES_MAX = 3
+"""Of the writes of one kind for one request, only so many count as different places in the code."""
 LOOP_TURNS = 3
-"""Of the equal writes for one request, only so many count as different places in the code."""
+"""So many writes of one size to one key are a loop, which is one place. Its further turns get no sites."""
 UNREAD_TURNS = 32
-"""The same for calls that cannot be read, which all look equal."""
+"""The most places for calls that cannot be read, which all look equal."""
 LONG_POLL_S = 0.9
 """A call that no request waits for, and that takes this long without a fault, waits by design."""
 
@@ -35,7 +37,9 @@ class CallSite:
     skip: int = 0
     """How many calls that match the kind come before it in a run."""
     number: int = 1
-    """Its place among the sites of its kind in one request, or in one job."""
+    """Its place among those of its kind in one request, or in one job. The turns of a loop share a place."""
+    earlier_writes: int = 0
+    """How many writes of its kind come before it in its request; without a request, in a run."""
     is_in_job: bool = False
     """Whether it stands only for those calls of its kind that a worker makes after it has taken a job."""
     is_write: bool = False
@@ -102,6 +106,7 @@ class _Place(NamedTuple):
     kind: str
     parent: str
     is_one_way: bool
+    number: int
     turn: int
 
 
@@ -117,7 +122,8 @@ def find_sites(
         if len(alike) < len(runs) and (site.is_awaited or (site.is_write and not site.kind)):
             continue  # a call of the background has come here by chance
         key = site.link, site.kind, site.parent, jobs[place]
-        numbers[key] += 1
+        if not (place.turn and numbers[key]):
+            numbers[key] += 1
         # In some runs, a heartbeat comes before an unread call.
         skip = site.skip if site.kind else min(other.skip for other in alike)
         yield replace(site, skip=skip, number=numbers[key])
@@ -129,25 +135,32 @@ def _sites_of_run(
     """Return the sites of a run, and for each of them how often its worker had asked for a job before."""
     calls = [call for call in run.calls if is_work(call)]
     totals = Counter((link_of(call), kind_of(call), run.tree.awaiting_parent_of(call)) for call in calls)
-    turns: Counter[object] = Counter()
+    described = {call: _describe_call(call, run, kind_of) for call in calls}
+    loop_turns = _turns_of_loops(described)
+    writes: Counter[object] = Counter()
+    places: Counter[object] = Counter()
     earlier_kinds: defaultdict[Link, KindCounter] = defaultdict(KindCounter)
     requests_with_write: set[Call] = set()
     sites: dict[_Place, CallSite] = {}
     polls: Counter[str] = Counter()
     jobs: dict[_Place, int] = {}
-    for call in calls:
-        site, request = _describe_call(call, run, kind_of)
-        link, kind, turn = site.link, site.kind, 0
+    for call, (site, request) in described.items():
+        link, kind, number, turn = site.link, site.kind, 0, 0
+        earlier_writes = writes[link, kind, request]
         if site.is_write and not site.is_blocking:
-            turns[link, kind, request] += 1
-            turn = min(turns[link, kind, request], LOOP_TURNS if kind else UNREAD_TURNS)
-        place = _Place(link, kind, site.parent, site.is_one_way, turn)
+            writes[link, kind, request] += 1
+            places[link, kind, request] += not loop_turns.get(call)
+            number = min(places[link, kind, request], PLACES_MAX if kind else UNREAD_TURNS)
+            if number == places[link, kind, request]:
+                turn = min(loop_turns.get(call, 0), LOOP_TURNS - 1)
+        place = _Place(link, kind, site.parent, site.is_one_way, number, turn)
         polls[link.caller] += site.is_blocking
         if (link, kind) in regular and place not in sites:
             jobs[place] = 0 if site.parent else polls[link.caller]
             sites[place] = replace(
                 site,
                 skip=earlier_kinds[link].count_matches(kind or "*"),
+                earlier_writes=earlier_writes,
                 follows_write=request in requests_with_write,
                 per_request=totals[link, kind, run.tree.awaiting_parent_of(call)],
             )
@@ -155,6 +168,26 @@ def _sites_of_run(
         if request is not None and call.is_write and call.traits.tells_writes:
             requests_with_write.add(request)
     return sites, jobs
+
+
+def _turns_of_loops(described: Mapping[Call, tuple[CallSite, Call | None]]) -> dict[Call, int]:
+    """Return how many turns come before each write of a loop.
+
+    In the background, any other call ends a loop, because it may have fetched the next job.
+    """
+    series: list[list[Call]] = []
+    latest: dict[object, list[Call]] = {}
+    for call, (site, request) in described.items():
+        scope = (site.link, site.kind, request) if request else site.link.caller
+        turns = latest.pop(scope, [])
+        if not (site.kind and site.is_write):
+            continue
+        is_same_target = bool(turns) and site.has_kind_of(turns[0]) and call.key_digest == turns[0].key_digest
+        if not (is_same_target and has_size_like(call, [turns[0].request_size])):
+            series.append(turns := [])
+        turns.append(call)
+        latest[scope] = turns
+    return {call: turn for turns in series if len(turns) >= LOOP_TURNS for turn, call in enumerate(turns)}
 
 
 def _describe_call(

@@ -24,6 +24,12 @@ class UsualCalls:
         """The links and kinds of the calls that each run has."""
         self.seen = set.union(*kinds_by_run)
         self._answers = {self._answer_of(call) for run in runs for call in run.calls}
+        replies = [self._replies_by_kind(run) for run in runs]
+        self._fixed_replies = {
+            key: digests
+            for key, digests in replies[0].items()
+            if all(other.get(key) == digests for other in replies)
+        }
         self._requests = set.intersection(*({self.key_of(call) for call in run.requests} for run in runs))
         counts = [self._count_answers(run) for run in runs]
         self._least_answers = Counter(
@@ -79,7 +85,8 @@ class UsualCalls:
             if other.began < call.began and first.has_kind_of(other)
             if not first.is_awaited or tree.parent_of(other) is parent
         }
-        return alike[min(len(earlier - {call.request_digest}), len(alike) - 1)]
+        count = len(earlier - {call.request_digest})
+        return next((site for site in reversed(alike) if site.earlier_writes <= count), alike[0])
 
     def is_background_work(self, call: Call) -> bool:
         """Return whether each run has a call of this kind for which no request waits."""
@@ -109,6 +116,11 @@ class UsualCalls:
         """Return whether a run has got each answer that the tests always get."""
         return self._count_answers(run) >= self._least_answers
 
+    def has_other_content(self, run: UserTestsResult) -> bool:
+        """Return whether a request whose replies are the same in each usual run has got another reply."""
+        replies = self._replies_by_kind(run)
+        return any(not digests <= self._fixed_replies.get(key, digests) for key, digests in replies.items())
+
     def has_polled_as_usual(self, run: UserTestsResult) -> bool:
         """Return whether tests that poll for a job have got a result, and have not waited in vain."""
         usual_count = max(len(usual.requests) for usual in self.runs)
@@ -120,6 +132,13 @@ class UsualCalls:
         answered = [request for request in run.requests if request.outcome in ANSWERED]
         writes = Counter(self._answer_of(request) for request in answered if request.is_write)
         return writes | Counter(set(map(self._answer_of, answered)))
+
+    def _replies_by_kind(self, run: UserTestsResult) -> dict[tuple[Link, str], set[int]]:
+        replies: dict[tuple[Link, str], set[int]] = {}
+        for request in run.requests:
+            if request.kind and request.outcome in ANSWERED:
+                replies.setdefault(self.key_of(request), set()).add(request.reply_digest)
+        return replies
 
     def _answer_of(self, call: Call) -> tuple[Link, str, str, str]:
         return *self.key_of(call), call.outcome, call.status

@@ -113,11 +113,20 @@ def _overdue_writes(run: UserTestsResult, period: records.Period, case: Case) ->
 
 
 def _is_only_slow(run: UserTestsResult, case: Case) -> bool:
-    """Return whether an answer has come late, but with all the calls that it needs."""
+    """Return whether an answer has come late, but with its usual content and all the calls that it needs."""
     usual = case.usual
-    if not has_slow_request(run, usual) or _first_unserved_site(run, case):
+    if not has_slow_request(run, usual) or usual.has_other_content(run) or _first_unserved_site(run, case):
         return False
-    return all(hit.outcome == "ok" or find_retry(hit, run.tree, usual) for hit in run.calls if hit.fault)
+    hits = (call for call in run.calls if call.fault)
+    return all(_has_served_its_request(hit, run, case) or find_retry(hit, run.tree, usual) for hit in hits)
+
+
+def _has_served_its_request(hit: Call, run: UserTestsResult, case: Case) -> bool:
+    """Return whether a call has succeeded, and in time for a request that usually waits for it."""
+    request = run.tree.parent_of(hit)
+    site = case.usual.site_of(hit, request)
+    is_needed = request is not None and site is not None and site.is_awaited
+    return hit.outcome == "ok" and not (is_needed and run.tree.awaiting_parent_of(hit) is None)
 
 
 def _has_arrived(write: ExpectedWrite, run: UserTestsResult, period: records.Period, case: Case) -> bool:

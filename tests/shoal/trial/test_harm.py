@@ -243,3 +243,38 @@ def test_a_generated_project_gets_its_true_verdict(seed):
 def test_an_accepted_bug_of_a_generated_project_excuses_no_other(seed):
     checks = check_pair(seed)
     assert [checked.word for checked in checks] == ["passed", "failed", "failed"], checks
+
+
+class Racing(Web):
+    async def get(self, name):
+        counting = self.process.start(Client(self.process, timeout_s=None), "LLEN", name)
+        done, _ = await asyncio.wait([counting], timeout=1.5)
+        return counting.result() if done else 0
+
+
+class WrongAfterPause(Web):
+    async def get(self, name):
+        with suppress(OSError):
+            return await super().get(name)
+        await asyncio.sleep(1)
+        return await super().get(name) + 1
+
+
+class RacingWithNonce(Racing):
+    async def get(self, name):
+        return 10**9 * await super().get(name) + int(new_name())
+
+
+async def count_beside_nonce(connect):
+    await request(connect, "POST", name := new_name())
+    assert await request(connect, "GET", name) // 10**9 == 1
+
+
+def test_an_answer_without_the_reply_that_it_needs_is_not_only_slow():
+    result = notes(RacingWithNonce.service(), count_beside_nonce).tried("*hold reply to LLEN")
+    assert unexplained_of(result) == [GUESS]
+
+
+@pytest.mark.parametrize(("web", "experiment"), [(Racing, "*hold reply to LLEN"), (WrongAfterPause, "*LLEN")])
+def test_a_delay_does_not_excuse_a_wrong_answer(web, experiment):
+    assert unexplained_of(notes(web.service()).tried(experiment)) == [GUESS]
