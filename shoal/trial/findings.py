@@ -51,6 +51,8 @@ class TryFinding(msgspec.Struct, frozen=True, kw_only=True):
     control_calls: tuple[ShownCall, ...] = ()
     log_lines: tuple[Line, ...] = ()
     """What the service has printed only since the fault."""
+    exit_digest: str = ""
+    """For an exit, what exits with the same code and the same error report share."""
     is_accepted: bool = False
     fails_run: bool = False
     found_s: float = 0.0

@@ -6,7 +6,13 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from shoal.scenario.automatic.comeback import NO_RESTART_POLICY, ComebackCheck
-from shoal.scenario.automatic.crashes import check_no_crash, is_error_exit, is_fatal_exit, was_taken_down
+from shoal.scenario.automatic.crashes import (
+    check_no_crash,
+    digest_of_exit,
+    is_error_exit,
+    is_fatal_exit,
+    was_taken_down,
+)
 from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.automatic.programs import Program
 from shoal.scenario.worlds.exits import FATAL_SIGNALS, ProgramExit
@@ -140,10 +146,27 @@ class _ProgramJudge:
         if program.restart != "no":
             ending = f"`restart: {program.restart}` leaves it down"
         summary = f"exits with code {end.code} after {self.case.describe_event()}, and {ending}."
-        if self.case.experiment.method is Method.ABSENT_AT_START and end.started >= self.seen.fault_began:
+        is_absent = self.case.experiment.method is Method.ABSENT_AT_START
+        if is_absent and end.started >= self.seen.fault_began and not self._is_known_crash(end):
             yield self._confirmed("start-order", summary, end, is_certain=found.is_certain)
         else:
             yield self._confirmed("crash", summary, end, STAYS_DOWN_REMEDY, is_certain=found.is_certain)
+
+    def _is_known_crash(self, end: ProgramExit) -> bool:
+        """Return whether an exit repeats a crash that needs no start without a server.
+
+        A server that has got a request was past its start. For a worker, only the error report can tell.
+        """
+        case, place = self.case, self._place_of_exit("crash", end)
+        if (known := case.known.get(finding_id("crash", self.service, place=place))) is None:
+            return False
+        if all(link.callee != self.service for link, _ in case.usual.regular):
+            return known.exit_digest == digest_of_exit(end)
+        return any(
+            call.connection.callee_container == self.check.program.name and end.started < call.began <= end.at
+            for run in case.record.runs
+            for call in run.calls
+        )
 
     def _is_hidden_by_policy(self, end: ProgramExit) -> bool:
         if end.started >= self.seen.fault_began or self.case.experiment.method is Method.ABSENT_AT_START:
@@ -191,6 +214,7 @@ class _ProgramJudge:
             remedy=remedy,
             evidence=(f"{name} exited: {_message_of(end)}", "It did not exit in the runs without a fault."),
             calls=case.shown_calls(*case.record.runs[:1]),
+            exit_digest=digest_of_exit(end),
         )
         effect: Effect | None = "crashes" if finding.severity == "error" else None
         return Confirmed(finding, effect=effect, doubt="" if is_certain else self.seen.doubts[name])

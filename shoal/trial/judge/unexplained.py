@@ -19,6 +19,7 @@ from shoal.trial.result import TESTS
 LEFTOVERS = "The tests fail on what an interrupted run leaves behind. Give them new names in each run."
 _LOSSES = ("false-success", "lost-job", "wrong-reply", "dropped-at-shutdown")
 _REPETITIONS = ("unsafe-retry", "repeated-job", "wrong-reply")
+_WRONG_DATA = ("false-success", "lost-job", "unsafe-retry", "repeated-job")
 _OUTAGES = (*BROKEN_KINDS, "lasting-damage", "crash")
 _CAUSES = {
     "missing-write": _LOSSES,
@@ -34,10 +35,18 @@ def is_explained(harm: Harm, shown: Sequence[TryFinding], case: Case) -> bool:
     set_off = [found for seen in case.record.all_of(KnownCause) for found in seen.findings]
     if harm.effect == "no-recovery":  # Shoal has restarted a known culprit, and that has not helped
         set_off = [found for found in set_off if found.kind not in BROKEN_KINDS]
-    own = (*shown, *set_off)
+    own = [found for found in (*shown, *set_off) if not _would_hide_errors(harm, found, case)]
     if any(found.kind in _CAUSES[harm.effect] or _is_outage_behind(harm, found, case) for found in own):
         return True
     return any(_names_place(harm, case, found) for found in case.known.values())
+
+
+def _would_hide_errors(harm: Harm, found: TryFinding, case: Case) -> bool:
+    """Return whether an accepted finding of wrong data is all that stands for requests that keep failing."""
+    if harm.effect != "no-recovery" or any(call.fault for call in harm.run.calls):
+        return False
+    is_accepted_data = found.kind in _WRONG_DATA and is_covered(found.id, case.options.accepted)
+    return is_accepted_data and any(map(case.usual.is_in_trouble, harm.run.requests))
 
 
 def _is_outage_behind(harm: Harm, found: TryFinding, case: Case) -> bool:
