@@ -46,6 +46,7 @@ class KnownSecrets:
         """Forget all variables and public names."""
         self._variables: dict[str, _Variable] = {}
         self._public_names: set[str] = set()
+        self._public_ids: set[str] = set()
         self._cached_matcher: SecretMatcher | None = None
 
     def add_variables(self, variables: Mapping[str, str], source: Source) -> None:
@@ -74,9 +75,19 @@ class KnownSecrets:
         self._public_names.update(name.lower() for name in names)
         self._cached_matcher = None
 
+    def add_public_id(self, name: str) -> None:
+        """Learn an id that looks like a login, as lost-job:worker:postgres@INSERT does, but is none."""
+        self._public_ids.add(name)
+
     def mask_text(self, text: str) -> str:
         """Replace each secret in a text with <secret:NAME>."""
         return self._replace(text, lambda match: f"<secret:{match.spelling.name}>")
+
+    def mask_id(self, name: str) -> str:
+        """Replace each secret in an id with secret-NAME, which needs no quotes, and which reports keep."""
+        matches = self._matcher.find(name, with_words=False)
+        masked = _replace_matches(name, matches, lambda match: f"<secret:{match.spelling.name}>")
+        return REFERENCE.sub(lambda found: "-".join(re.findall(r"[\w.-]+", found[0])), masked)
 
     def mask_json(self, document: str) -> str:
         """Mask the strings of a JSON document, and leave its structure and its numbers as they are."""
@@ -139,19 +150,14 @@ class KnownSecrets:
                 name: secret_texts(_plain_name(name), *self._variables[name], self._is_public)
                 for name in names
             }
-            self._cached_matcher = SecretMatcher(secrets, self._is_public)
+            self._cached_matcher = SecretMatcher(secrets, self._is_public, self._public_ids)
         return self._cached_matcher
 
     def _is_public(self, text: str) -> bool:
         return text.lower() in self._public_names or is_ordinary_phrase(text)
 
     def _replace(self, text: str, replacement: Callable[[SecretMatch], str]) -> str:
-        pieces, end = [], 0
-        for match in self._matcher.find(text):
-            if not text.endswith("<secret:", 0, match.start):  # a text can be masked twice
-                pieces += [text[end : match.start], replacement(match)]
-                end = match.end
-        return "".join(pieces) + text[end:]
+        return _replace_matches(text, self._matcher.find(text), replacement)
 
     def _referenced_text(self, reference: re.Match[str]) -> str:
         name, part, encoding = reference["name"], int(reference["part"] or 0), reference["encoding"] or ""
@@ -164,6 +170,17 @@ class KnownSecrets:
             raise UnknownSecret(f"{reference[0]} does not fit the value of {name}: correct either of them")
         text = ENCODINGS[encoding](parts[part].text)
         return text[int(reference["start"]) : int(reference["end"])] if reference["end"] else text
+
+
+def _replace_matches(
+    text: str, matches: Iterable[SecretMatch], replacement: Callable[[SecretMatch], str]
+) -> str:
+    pieces, end = [], 0
+    for match in matches:
+        if not text.endswith("<secret:", 0, match.start):  # a text can be masked twice
+            pieces += [text[end : match.start], replacement(match)]
+            end = match.end
+    return "".join(pieces) + text[end:]
 
 
 def _plain_name(name: str) -> str:

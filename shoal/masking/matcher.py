@@ -11,7 +11,7 @@ import base64
 import html
 import json
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from functools import partial
 from typing import NamedTuple
 from urllib.parse import quote, quote_plus
@@ -25,11 +25,12 @@ LENGTH_MIN = 3
 DISTINCT_CHARACTERS_MIN = 4
 """A fragment with fewer different characters is padding or indentation."""
 _BEFORE_A_CREDENTIAL = (
-    r"(?:(?<![\w-])-[pa] ?|(?:-u|--user) [\w.-]+:|:(?=[^\s@/]+@)|\r\n\$\d+\r\n(?<=AUTH\r\n\$\d\r\n)"
+    r"(?:(?<![\w-])-[pa] ?|(?:-u|--user) [\w.-]+:|\r\n\$\d+\r\n(?<=AUTH\r\n\$\d\r\n)"
     r"|(?i:pass(?:w(?:or)?d)?|pwd|secret|token|[_-]key|apikey|auth)\\?[\"']?(?: ?[=:] ?| is )"
     r"|(?i:password|requirepass|bearer) |AUTH )\\?[\"']?"
 )
-"""Matches what stands before a password in a URL, a connection string, a header or a command line."""
+"""Matches what stands before a password in a connection string, a header or a command line."""
+_ID = re.compile(r"[\w-]+(?:[.:@]+[\w-]+)*")
 _AFTER_A_CUT = re.compile(r"""$|\.\.\.| \(|[)"']""", re.MULTILINE)
 _SHORT_WORD_OR_NUMBER = re.compile(r"[A-Za-z][a-z]{0,7}|\d+")
 _GO_ESCAPES = str.maketrans({"&": r"\u0026", "<": r"\u003c", ">": r"\u003e"})
@@ -99,8 +100,10 @@ class SecretMatcher:
     it everywhere would garble a report, and the gaps would give the word away.
     """
 
-    def __init__(self, secrets: Mapping[str, list[SecretText]], is_public: IsPublic) -> None:
-        self._is_public = is_public
+    def __init__(
+        self, secrets: Mapping[str, list[SecretText]], is_public: IsPublic, public_ids: Container[str] = ()
+    ) -> None:
+        self._is_public, self._ids = is_public, public_ids
         self._blocks: dict[str, list[tuple[Spelling, int]]] = {}
         self._words: dict[str, Spelling] = {}
         spellings: dict[str, Spelling] = {}
@@ -117,26 +120,37 @@ class SecretMatcher:
             for offset in (*range(0, last, BLOCK), last):
                 self._blocks.setdefault(text[offset : offset + BLOCK], []).append((spelling, offset))
         words = "|".join(map(re.escape, sorted(self._words, key=len, reverse=True)))
-        self._word_as_password = re.compile(rf"{_BEFORE_A_CREDENTIAL}({words})(?![\w-])")
+        before = rf"{_BEFORE_A_CREDENTIAL}|:(?=(?:{words})@)"  # the latter is the login of a URL
+        self._word_as_password = re.compile(rf"(?:{before})({words})(?![\w-])")
 
     def __bool__(self) -> bool:
         return bool(self._blocks or self._words)
 
-    def find(self, text: str, *, is_chunk: bool = False) -> Iterator[SecretMatch]:
+    def find(self, text: str, *, is_chunk: bool = False, with_words: bool = True) -> Iterator[SecretMatch]:
         """Yield the secrets in a text, in order and without overlaps.
 
-        With ``is_chunk``, the text has no lines, so that a secret can be cut at any place.
+        With ``is_chunk``, the text has no lines, so that a secret can be cut at any place. Without
+        ``with_words``, the secrets that match only in the position of a password are left out.
         """
         matches = list(self._find_by_blocks(text, is_chunk)) if self._blocks else []
-        if any(word in text for word in self._words):
-            for found in self._word_as_password.finditer(text):
-                matches.append(SecretMatch(*found.span(1), self._words[found[1]]))
+        if with_words and any(word in text for word in self._words):
+            matches += self._find_words(text)
         end = 0
         for match in sorted(matches, key=lambda match: (match.start, -match.end, not match.is_whole)):
             if match.end > end:
                 overlap = max(0, end - match.start)
                 yield match._replace(start=match.start + overlap, offset=match.offset + overlap)
                 end = match.end
+
+    def _find_words(self, text: str) -> list[SecretMatch]:
+        """Return the words in the position of a password, unless they are part of a public id."""
+        words = list(self._word_as_password.finditer(text))
+        ids = [found.span() for found in _ID.finditer(text) if found[0] in self._ids] if words else []
+        return [
+            SecretMatch(*word.span(1), self._words[word[1]])
+            for word in words
+            if not any(start < word.start(1) and word.end(1) <= end for start, end in ids)
+        ]
 
     def _find_by_blocks(self, text: str, is_chunk: bool) -> Iterator[SecretMatch]:
         blocks, end = self._blocks, 0

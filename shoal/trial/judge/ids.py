@@ -32,7 +32,7 @@ def finding_id(kind: str, service: str, callee: str = "", call: str = "", place:
         ]
     )
     exact = _join(map(known_secrets.mask_text, place))
-    return f"{broad}@{exact}" if exact else broad
+    return known_secrets.mask_id(f"{broad}@{exact}" if exact else broad)
 
 
 def broad_id(exact: str) -> str:
@@ -42,7 +42,7 @@ def broad_id(exact: str) -> str:
 
 def is_covered(exact: str, accepted: Iterable[str]) -> bool:
     """Return whether one of the ``accepted`` ids covers a finding."""
-    return not {exact, broad_id(exact)}.isdisjoint(accepted)
+    return not {exact, broad_id(exact)}.isdisjoint(map(known_secrets.mask_id, accepted))
 
 
 def place_of(site: CallSite, *, is_one_write: bool = False) -> tuple[str, ...]:

@@ -9,10 +9,11 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from shoal.masking.known import known_secrets
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.findings import CallProfile, NotTested, TryFinding, Unexplained
 from shoal.trial.judge.conclusions import Judgement, Measured, OpenQuestion
-from shoal.trial.judge.ids import is_covered
+from shoal.trial.judge.ids import broad_id, is_covered
 from shoal.trial.judge.kinds import fails_run
 from shoal.trial.named_files import NamedFiles
 from shoal.trial.options import ExperimentProgressListener, TryCommandOptions
@@ -92,6 +93,7 @@ class ResultRecorder:
         """Record the findings and the unexplained harm of an attempt. A later attempt takes none back."""
         self.add_findings(judgement)
         for question in judgement.questions:
+            known_secrets.add_public_id(question.seen.id)
             is_accepted = is_covered(question.seen.id, self._options.accepted)
             seen = replace(question.seen, experiment=judgement.row.name, is_accepted=is_accepted)
             self._questions.append(OpenQuestion(seen, question.is_explained_by))
@@ -114,6 +116,8 @@ class ResultRecorder:
             fails_run=fails_run(finding, self._options),
             found_s=round(self.elapsed_s, 1),
         )
+        known_secrets.add_public_id(finding.id)
+        known_secrets.add_public_id(broad_id(finding.id))
         self.reproductions[finding.id] = tuple(experiments)
         self.update(findings=(*self.result.findings, finding))
         self._publish_rows_and_questions()
