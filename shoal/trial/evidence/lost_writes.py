@@ -178,9 +178,11 @@ class Aftermath:
             return False
         if not site.kind:
             # A relay with an open connection makes only some of the calls that the request would have made.
-            sizes = (
+            sizes = [
                 other.size for other in usual.sites if (other.link, other.parent) == (site.link, site.parent)
-            )
+            ]
+            if site.is_awaited and self.tree.parent_of(call) is self.request:
+                sizes = [site.size]  # its other calls are its usual further work
             return call.connection is not hit.connection and has_size_like(call, sizes)
         if call.key_digest and hit.key_digest and call.key_digest != hit.key_digest:
             return False

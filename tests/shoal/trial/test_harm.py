@@ -278,3 +278,9 @@ def test_an_answer_without_the_reply_that_it_needs_is_not_only_slow():
 @pytest.mark.parametrize(("web", "experiment"), [(Racing, "*hold reply to LLEN"), (WrongAfterPause, "*LLEN")])
 def test_a_delay_does_not_excuse_a_wrong_answer(web, experiment):
     assert unexplained_of(notes(web.service()).tried(experiment)) == [GUESS]
+
+
+@pytest.mark.parametrize(("reaction", "found"), [(SKIPS, ["false-success:web:store"]), (STARTS_AGAIN, [])])
+def test_the_next_unread_call_of_a_request_does_not_pass_for_its_lost_write(reaction, found):
+    project = serving(("add", reaction), ("tidy", "fail"), protocol="unread")
+    assert ids_of(project.tried("*call once")) == found
