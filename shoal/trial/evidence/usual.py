@@ -121,6 +121,11 @@ class UsualCalls:
         replies = self._replies_by_kind(run)
         return any(not digests <= self._fixed_replies.get(key, digests) for key, digests in replies.items())
 
+    def has_same_content(self, request: Call, run: UserTestsResult) -> bool:
+        """Return whether the requests of one kind have got just the replies that they always get."""
+        key = self.key_of(request)
+        return self._replies_by_kind(run).get(key, set()) == self._fixed_replies.get(key)
+
     def has_polled_as_usual(self, run: UserTestsResult) -> bool:
         """Return whether tests that poll for a job have got a result, and have not waited in vain."""
         usual_count = max(len(usual.requests) for usual in self.runs)

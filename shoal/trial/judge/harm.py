@@ -122,11 +122,14 @@ def _is_only_slow(run: UserTestsResult, case: Case) -> bool:
 
 
 def _has_served_its_request(hit: Call, run: UserTestsResult, case: Case) -> bool:
-    """Return whether a call has succeeded, and in time for a request that usually waits for it."""
+    """Return whether a call has succeeded, and in time for a request whose answer may depend on it."""
     request = run.tree.parent_of(hit)
     site = case.usual.site_of(hit, request)
     is_needed = request is not None and site is not None and site.is_awaited
-    return hit.outcome == "ok" and not (is_needed and run.tree.awaiting_parent_of(hit) is None)
+    is_too_late = is_needed and run.tree.awaiting_parent_of(hit) is None
+    return hit.outcome == "ok" and (
+        not is_too_late or case.usual.has_same_content(run.tree.root_of(hit), run)
+    )
 
 
 def _has_arrived(write: ExpectedWrite, run: UserTestsResult, period: records.Period, case: Case) -> bool:

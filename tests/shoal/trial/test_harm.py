@@ -9,7 +9,7 @@ import pytest
 from shoal.trial.report.formats import as_json, as_junit
 from shoal.trial.report.summary import try_report_lines
 from tests.shoal.trial.applications import Client, Web, add_and_count, jobs, new_name, notes, request, worker
-from tests.shoal.trial.simulated import Service, exact_ids_of, gaps_of, ids_of, unexplained_of
+from tests.shoal.trial.simulated import Service, exact_ids_of, gaps_of, ids_of, now, unexplained_of
 from tests.support.choice import sampled
 from tests.tools.known_truth.projects.build import Project
 from tests.tools.known_truth.projects.draw import check_pair, check_project
@@ -284,3 +284,18 @@ def test_a_delay_does_not_excuse_a_wrong_answer(web, experiment):
 def test_the_next_unread_call_of_a_request_does_not_pass_for_its_lost_write(reaction, found):
     project = serving(("add", reaction), ("tidy", "fail"), protocol="unread")
     assert ids_of(project.tried("*call once")) == found
+
+
+def test_an_unchanged_answer_without_an_optional_reply_is_only_slow():
+    class Patient(Web):
+        async def get(self, name):
+            optional = self.process.start(Client(self.process, timeout_s=None), "LINDEX", 1)
+            await asyncio.wait([optional], timeout=1)
+            return await super().get(name)
+
+    async def in_a_hurry(connect):
+        began = now()
+        await add_and_count(connect)
+        assert now() < began + 1
+
+    assert notes(Patient.service(), in_a_hurry).tried("*hold reply to LINDEX").verdict.word == "passed"
