@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from shoal.node.calls.kinds import matches_kind
+from shoal.trial.evidence.answers import last_attempts
 from shoal.trial.evidence.calls import Call, Link, has_size_like, is_same_statement, is_work, link_of
 from shoal.trial.evidence.retries import Retry
 from shoal.trial.evidence.runs import UserTestsResult
@@ -150,7 +151,7 @@ class WriteCounter:
     def _triggers(self, run: UserTestsResult) -> dict[Trigger, Call]:
         numbers: Counter[tuple[Link, str]] = Counter()
         triggers = {}
-        for request in run.requests:
+        for request in last_attempts(run, self._usual):
             if request.may_write:
                 numbers[key := self._usual.key_of(request)] += 1
                 triggers[Trigger(*key, numbers[key])] = request

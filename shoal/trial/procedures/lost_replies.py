@@ -8,6 +8,7 @@ from functools import partial
 
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep, LoseRequestStep
+from shoal.trial.evidence.answers import last_attempts
 from shoal.trial.evidence.jobs import count_marks
 from shoal.trial.evidence.retries import fails_without_retry, retry_with_claim
 from shoal.trial.evidence.runs import FaultedRun
@@ -27,7 +28,8 @@ async def lose_reply(trial: Trial) -> None:
     step = LoseReplyStep(times=1, **scope)
     first = await trial.run_with_call_fault(step)
     trial.note(ReplyLost(first))
-    if fails_without_retry(first, trial.site, trial.usual):
+    is_repeated = len(last_attempts(first.run, trial.usual)) < len(first.run.requests)
+    if fails_without_retry(first, trial.site, trial.usual) and not is_repeated:
         trial.shared.reports_errors.add(trial.site)
     await examine_retry(trial, first, step, LoseRequestStep(times=1, **scope))
 
