@@ -263,6 +263,14 @@ class JobInterrupted:
     takes_new_jobs: bool = True
 
 
+class JobAbandoned(NamedTuple):
+    """A failed run in an outage, whose job still lacks a call that it needs ``waited_s`` afterwards."""
+
+    run: UserTestsResult
+    site: CallSite
+    waited_s: float
+
+
 @dataclass(frozen=True)
 class QuietRestart:
     """The first run of the tests, ``waited_s`` after a server's restart, and the passed run that followed."""
@@ -318,6 +326,7 @@ Observation: TypeAlias = (
     | Waited
     | ReplyMixedUp
     | JobInterrupted
+    | JobAbandoned
     | QuietRestart
     | IdleConnectionsDropped
     | StoppedDuringRequest

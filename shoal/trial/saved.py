@@ -24,6 +24,7 @@ from shoal.trial.result import TryCommandResult
 
 _NAME = re.compile(r"(?:(?P<caller>\S+) -> )?(?P<services>[^:]+): (?P<fault>.+)")
 _OF_WHOLE_LINKS = (Method.SLOW, Method.DROP, Method.RESET, Method.LOSE_REPLIES)
+_OF_KEPT_CONNECTIONS = (Method.LATE_REPLY, Method.RESET, Method.DROP_IDLE, Method.FIRST_RECONNECTION)
 _LOST_CALLS = (Method.LOSE_REQUEST, Method.LOSE_ONCE, Method.LOSE_SILENTLY)
 """They stand for each other, since a repair can make a sender wait for a reply."""
 _WORSE_KINDS = {"repeated-job": ("lost-job",), "half-done": ("false-success",)}
@@ -99,7 +100,7 @@ def experiments_to_replay(finding: SavedFinding, planned: Sequence[Experiment]) 
             alike = [wanted]
         if method in _OF_WHOLE_LINKS and (wanted.caller, wanted.services) in links:
             alike = [wanted]  # the plan leaves them out once Shoal can read the link
-        needs_kept_connection = method in (Method.LATE_REPLY, Method.RESET, Method.DROP_IDLE)
+        needs_kept_connection = method in _OF_KEPT_CONNECTIONS
         if not (alike or needs_kept_connection) and name == finding.experiments[0]:
             raise Unsupported(
                 f'the tests cause no call for "{name}" any more: run "{suggested_command("try")}"'

@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import TypeAlias
 
 from shoal.scenario.schema import model
+from shoal.trial.evidence.background import find_fetches
 from shoal.trial.evidence.calls import Call, Link
 from shoal.trial.evidence.expected_writes import WriteCounter
 from shoal.trial.evidence.jobs import Mark, Message
@@ -46,6 +47,33 @@ class FaultFreeBaseline:
     """The services that take jobs while the tests run, and serve at most reads such as a health check."""
     calls: Sequence[Call] = ()
     """The calls of the usual runs, and of the time between and after them."""
+    sessions: set[Link] = field(default_factory=set)
+    """The links whose open connections may have a state."""
+
+    @cached_property
+    def fetches(self) -> list[CallSite]:
+        """The calls with which services take their jobs from a queue."""
+        return [
+            site
+            for worker, marks in self.marks.items()
+            for site in find_fetches(worker, marks, self.idle[worker], self.calls, self.usual)
+        ]
+
+    @cached_property
+    def sites_only_for_jobs(self) -> list[CallSite]:
+        """The calls of workers to the servers that neither a request nor an idle worker needs."""
+        polled = {message.mark.callee for worker in self.workers for message in self.idle[worker]}
+        polled |= {site.link.callee for site in self.fetches}
+        shared = {
+            site.link.callee
+            for site in self.usual.sites
+            if site.is_blocking or site.link.caller not in self.workers
+        }
+        return [
+            site
+            for site in self.usual.sites
+            if site.link.caller in self.workers and site.link.callee not in polled | shared
+        ]
 
     @cached_property
     def writes(self) -> WriteCounter:

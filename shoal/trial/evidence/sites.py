@@ -46,6 +46,8 @@ class CallSite:
     """Whether it is tried as a write. An unread call is, unless it is made for a read."""
     is_effect_unknown: bool = False
     is_blocking: bool = False
+    is_late: bool = False
+    """Whether it is a write of the background that can begin just after the tests have ended."""
     parent: str = ""
     """The kind of request for which the call is made."""
     is_awaited: bool = False
@@ -126,7 +128,8 @@ def find_sites(
             numbers[key] += 1
         # In some runs, a heartbeat comes before an unread call.
         skip = site.skip if site.kind else min(other.skip for other in alike)
-        yield replace(site, skip=skip, number=numbers[key])
+        is_late = any(other.is_late for other in alike)
+        yield replace(site, skip=skip, number=numbers[key], is_late=is_late)
 
 
 def _sites_of_run(
@@ -212,6 +215,7 @@ def _describe_call(
         is_write=is_write,
         is_effect_unknown=call.is_effect_unknown or not call.kind,
         is_blocking=is_blocking,
+        is_late=call.began > run.ended,
         parent=kind_of(request) if request else "",
         is_awaited=awaiting is not None,
         is_one_way=request is not awaiting,

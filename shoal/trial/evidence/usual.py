@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from dataclasses import replace
 
 from shoal.trial.evidence.calls import ANSWERED, Call, Link, is_troubled, is_work, link_of
 from shoal.trial.evidence.runs import UserTestsResult
@@ -14,7 +15,8 @@ from shoal.trial.evidence.tree import CallTree
 class UsualCalls:
     """The calls of several passed runs of the tests."""
 
-    def __init__(self, runs: Sequence[UserTestsResult]) -> None:
+    def __init__(self, runs: Sequence[UserTestsResult], between: Sequence[Sequence[Call]] = ()) -> None:
+        """``between`` has for each run the calls that began in the pause after it."""
         self.runs = runs
         self._fixed_segments = set.intersection(
             *({segment for call in run.calls for segment in call.kind.split("/")} for run in runs)
@@ -39,12 +41,23 @@ class UsualCalls:
                 if all(answer in other for other in counts)
             }
         )
-        self.sites = list(find_sites(runs, self.kind_of, self.regular))
+        self.sites = self._find_sites(between or [()] * len(runs))
         last_first = self.sites[::-1]
         self._first_sites = {(site.link, site.kind): site for site in last_first}
         self._first_sites_by_parent = {(site.link, site.kind, site.parent): site for site in last_first}
-        self.background = {(site.link, site.kind) for site in self.sites if not site.is_awaited}
-        """The links and kinds of the calls for which no request waits."""
+        unawaited = {(site.link, site.kind) for site in self.sites if not site.is_awaited}
+        self.background = (unawaited & self.regular) - self._requests
+        """The links and kinds of the application's calls in each run for which no request waits."""
+
+    def _find_sites(self, between: Sequence[Sequence[Call]]) -> list[CallSite]:
+        """Include the last writes of a job, such as its acknowledgment, which race with the end of a run."""
+        runs = []
+        for run, calls in zip(self.runs, between, strict=True):
+            writes = [call for call in calls if call.is_write and is_work(call) and not call.is_blocking]
+            late = [call for call in writes if self.key_of(call) not in self.regular]
+            runs.append(replace(run, calls=[*run.calls, *late]) if late else run)
+        kinds = set.intersection(*(set(map(self.key_of, filter(is_work, run.calls))) for run in runs))
+        return list(find_sites(runs, self.kind_of, kinds))
 
     def kind_of(self, call: Call) -> str:
         """Return a call's kind, with `*` for each segment of its path that changes from run to run."""

@@ -13,6 +13,7 @@ from shoal.trial.judge.conclusions import Case, Confirmed
 from shoal.trial.judge.harm import Harm
 from shoal.trial.judge.ids import place_of
 from shoal.trial.judge.kinds import new_finding
+from shoal.trial.plan.experiment import Method
 from shoal.trial.records import SecondTry
 
 REDELIVERY_OUTAGES = 2
@@ -52,6 +53,8 @@ def suspected_finding(harm: Harm, case: Case) -> TryFinding | None:
     """Return the finding that the calls of a run suggest, if a fault has hit a single place in it."""
     hit = next((call for call in harm.run.calls if call.fault and is_work(call)), None)
     if hit is None or len(harm.sites) != 1 or not harm.is_aimed or harm.run.was_paused:
+        return None
+    if case.experiment.method is Method.LOSE_JOB:  # the queue may still hold the job
         return None
     if harm.repeated is not None:
         return _repeated_write(harm, hit, case)

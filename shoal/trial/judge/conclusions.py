@@ -125,7 +125,7 @@ class Remark:
     text: str
 
 
-Conclusion: TypeAlias = Confirmed | NotTested | Undecided | Measured | RowFields | Remark
+Conclusion: TypeAlias = Confirmed | OpenQuestion | NotTested | Undecided | Measured | RowFields | Remark
 
 
 @dataclass(kw_only=True)

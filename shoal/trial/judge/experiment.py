@@ -11,6 +11,7 @@ from shoal.trial import records
 from shoal.trial.evidence.runs import UserTestsResult, describe_failure
 from shoal.trial.findings import NotTested
 from shoal.trial.judge import breakage, connections, jobs, programs, repetitions, writes
+from shoal.trial.judge.background import question_of_abandoned_job
 from shoal.trial.judge.causes import confirm_causes
 from shoal.trial.judge.conclusions import (
     Case,
@@ -18,6 +19,7 @@ from shoal.trial.judge.conclusions import (
     Confirmed,
     Judgement,
     Measured,
+    OpenQuestion,
     Remark,
     RowFields,
     Undecided,
@@ -52,10 +54,7 @@ def _enforce_explanations(judgement: Judgement, case: Case) -> None:
     unexplained = [harm for harm in harms if not is_explained(harm, judgement.findings, case)]
     remarks = [*(undecided.reason for undecided in judgement.undecided), *judgement.row.reasons]
     for question in open_questions(unexplained, remarks, case):
-        if not question.doubt:
-            judgement.questions.append(question)
-        elif not judgement.undecided:
-            judgement.undecided.append(_discounted(question.doubt, question.seen.summary))
+        _add_conclusion(judgement, question, case)
 
 
 def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclusion]:
@@ -73,6 +72,8 @@ def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclu
             yield from breakage.judge_known_cause(seen, case)
         case records.Leftovers() | records.FailedWithoutFault() | records.UnclearExit() | records.SecondTry():
             pass  # the last rule judges them
+        case records.JobAbandoned():
+            yield question_of_abandoned_job(seen, case)
         case records.Breakage():
             yield from breakage.judge_breakage(seen, case)
         case records.FollowUps():
@@ -112,6 +113,11 @@ def _add_conclusion(judgement: Judgement, conclusion: Conclusion, case: Case) ->
                 judgement.undecided.append(_discounted(conclusion.doubt, conclusion.finding.summary))
             elif all(known.finding.id != conclusion.finding.id for known in judgement.confirmed):
                 judgement.confirmed.append(conclusion)
+        case OpenQuestion():
+            if not conclusion.doubt:
+                judgement.questions.append(conclusion)
+            elif not judgement.undecided:
+                judgement.undecided.append(_discounted(conclusion.doubt, conclusion.seen.summary))
         case NotTested():
             judgement.gaps.append(conclusion)
         case Undecided():

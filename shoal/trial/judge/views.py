@@ -80,6 +80,6 @@ def _shows_trouble(run: UserTestsResult, usual: UsualCalls) -> bool:
     if not all(map(usual.is_usual_answer, run.requests)):
         return True
     in_background = [call for call in run.calls if usual.is_background_work(call)]
-    is_work_missing = not usual.background & usual.regular <= set(map(usual.key_of, in_background))
+    is_work_missing = not usual.background <= set(map(usual.key_of, in_background))
     has_work_failed = any(call.fault or usual.is_in_trouble(call) for call in in_background)
     return (is_work_missing or has_work_failed) and usual.has_usual_answers(run)

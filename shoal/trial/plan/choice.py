@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 
@@ -105,6 +106,7 @@ class _Planner:
         self._writes_of_jobs = {
             site for worker in baseline.workers for site in baseline.writes_of_job(worker)
         }
+        self._fetches = {(site.link, site.kind) for site in baseline.fetches}
         self.plan = Plan()
 
     def is_chosen(self, link: CallGraphEdge) -> bool:
@@ -178,6 +180,10 @@ class _Planner:
         if link.caller == TESTS:
             return
         self._add_connecting(link, sites)
+        self._add_first_reconnection(link, sites)
+        for site in self._baseline.fetches:
+            if site.link == (link.caller, link.callee):
+                self._add(Method.LOSE_JOB, link.callee, link.caller, site)
         if not (is_readable(link) and sites):
             methods = [Method.SLOW, Method.DROP]
             if link.ports:
@@ -195,9 +201,10 @@ class _Planner:
         sites_by_kind: dict[str, list[CallSite]] = {}
         for site in writes:
             sites_by_kind.setdefault(site.kind, []).append(site)
+        seen |= {(site.link, site.kind) for site in writes if site.kind}
         for kind in sorted(kind for pair, kind in seen if pair == Link(link.caller, link.callee)):
             sites = sites_by_kind.get(kind, [])
-            if not sites:
+            if not sites and (Link(link.caller, link.callee), kind) not in self._fetches:
                 self._leave_out(f"{kind} {between}", "not every run of the tests causes it")
             if more := sites[SITES_MAX:]:
                 what = f"{kind} {between} at {counted(len(more), 'more place')}"
@@ -240,6 +247,13 @@ class _Planner:
             site = max(chosen, key=lambda site: site.is_awaited)
             self._add(Method.HOLD_CONNECT, link.callee, link.caller, site)
 
+    def _add_first_reconnection(self, link: CallGraphEdge, sites: Sequence[CallSite]) -> None:
+        """Break a session at the first read that follows a write."""
+        after_write = itertools.dropwhile(lambda site: not site.is_write, sites)
+        read = next((site for site in after_write if site.is_awaited and not site.is_write), None)
+        if read and read.link in self._baseline.sessions and link.caller in self._running:
+            self._add(Method.FIRST_RECONNECTION, link.callee, link.caller, read)
+
     def _add_failed_reads(self, link: CallGraphEdge, reads: Sequence[CallSite]) -> None:
         """Make each read fail, those for writes first. Of those that a proxy passes on, one is enough."""
         chosen = [*reads[:1], *(site for site in reads[1:] if site.kind != site.parent)]
@@ -266,7 +280,8 @@ class _Planner:
         held: dict[tuple[str, bool], CallSite] = {}
         for site in awaited_first:
             if site.is_blocking and site.kind:
-                what = f"a lost or held reply to {site.kind} from {link.caller} to {link.callee}"
+                fault = "held" if (site.link, site.kind) in self._fetches else "lost or held"
+                what = f"a {fault} reply to {site.kind} from {link.caller} to {link.callee}"
                 self._leave_out(what, "it waits by design")
             is_of_test = link.caller == TESTS and site.traits.is_web
             if not (site.is_blocking or is_of_test) and (site.kind or site.is_awaited):
@@ -293,18 +308,17 @@ class _Planner:
                 self._leave_out(f"a new address of {service}", "it has a fixed address, or none of its own")
         self._add_groups(Method.NEW_ADDRESS, movable)
         # A caller can give up only if it keeps a connection, or calls in the background.
-        self._add_groups(
-            Method.LONG_OUTAGE,
-            {
-                link.callee
-                for link in links
-                if self.is_chosen(link)
-                and link.caller in self._running
-                and (link.is_kept_open or (link.caller, link.callee) in self._baseline.connects_after_s)
-            },
-        )
-        starting = {link.callee for link in links if self.is_chosen(link) and link.caller in self._running}
-        self._add_groups(Method.ABSENT_AT_START, starting)
+        chosen = [link for link in links if self.is_chosen(link) and link.caller in self._running]
+        for_jobs = {site.link for site in self._baseline.sites_only_for_jobs}
+        of_jobs = {link.callee for link in chosen if (link.caller, link.callee) in for_jobs}
+        connected = {
+            link.callee
+            for link in chosen
+            if link.is_kept_open or (link.caller, link.callee) in self._baseline.connects_after_s
+        }
+        self._add_groups(Method.LONG_OUTAGE, connected - of_jobs)
+        self._add_groups(Method.LONG_OUTAGE, of_jobs)  # in an outage of the others, no job would reach them
+        self._add_groups(Method.ABSENT_AT_START, {link.callee for link in chosen})
 
     def _add_groups(self, method: Method, servers: Collection[str]) -> None:
         leaves_first = sorted(servers, key=lambda name: (self.is_caller(name), name))

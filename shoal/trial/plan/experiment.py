@@ -26,6 +26,8 @@ class Method(Enum):
     LOSE_SILENTLY = "silently lose {call}", "the silent loss of a message to {target}"
     CUT_REPLY = "cut off reply to {call}", "an incomplete reply to {call}"
     LATE_REPLY = "reply after the timeout", "a reply of {target} that came after the timeout"
+    LOSE_JOB = "lose the job in a reply to {call}", "the loss of a job in a reply to {call}"
+    FIRST_RECONNECTION = "break the first connection at {call}", "the first reconnection to {target}"
     QUIET_RESTART = "restart while nobody calls", "a restart of {target}"
     REPEATED_RESTART = "repeated restart", "repeated restarts of {target}"
     KILL_DURING_JOB = "kill during a job", "a kill of {target} during a job"

@@ -17,7 +17,13 @@ from shoal.trial.plan.experiment import Method
 from shoal.trial.procedures.trial import NotMade, Trial
 from shoal.trial.records import KnownCause
 
-RECONNECTION_METHODS = (Method.QUIET_RESTART, Method.REPEATED_RESTART, Method.LONG_OUTAGE, Method.LOSE_HOST)
+RECONNECTION_METHODS = (
+    Method.FIRST_RECONNECTION,
+    Method.QUIET_RESTART,
+    Method.REPEATED_RESTART,
+    Method.LONG_OUTAGE,
+    Method.LOSE_HOST,
+)
 
 
 def skip_if_result_is_known(trial: Trial) -> None:

@@ -16,6 +16,7 @@ from shoal.trial.evidence.calls import Link, link_of
 from shoal.trial.judge.programs import error_exits_of
 from shoal.trial.plan.choice import running_services
 from shoal.trial.plan.experiment import Experiment, Method
+from shoal.trial.procedures.background import find_abandoned_jobs, learn_periods, watch_periodic_calls
 from shoal.trial.procedures.exits import restart_stopped_programs, services_that_exited
 from shoal.trial.procedures.recovery import recover
 from shoal.trial.procedures.timeouts import drop_new_connections
@@ -41,6 +42,22 @@ START_SHARE = 0.55
 
 async def interrupt_service(trial: Trial) -> None:
     """Kill or freeze services while the tests run."""
+    await learn_periods(trial)
+    await _interrupt(trial)
+    await recover(trial)
+
+
+async def keep_down(trial: Trial) -> None:
+    """Keep servers down for long, and see whether jobs and periodic tasks go on afterwards."""
+    await _interrupt(trial, trial.options.outage_s)
+    abandoned = await find_abandoned_jobs(trial)
+    if await recover(trial):
+        for job in abandoned:
+            trial.note(job)
+        await watch_periodic_calls(trial)
+
+
+async def _interrupt(trial: Trial, lasts_s: float = 0.0) -> None:
     copy, method = trial.copy, trial.experiment.method
     away = copy.containers_of(trial.experiment.services)
     if method is Method.KILL_REPLICA:
@@ -49,9 +66,8 @@ async def interrupt_service(trial: Trial) -> None:
     async with _without_avoided_connections(trial):
         await copy.wait_for_turn()
         fault = await trial.inject(step_class(containers=away, **UNTIL_HEALED))
-    await _test_and_heal(trial, fault, away, trial.options.outage_s if method is Method.LONG_OUTAGE else 0.0)
+    await _test_and_heal(trial, fault, away, lasts_s)
     await _wait_for_targets(trial)
-    await recover(trial)
 
 
 async def move_services(trial: Trial) -> None:

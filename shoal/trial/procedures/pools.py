@@ -8,12 +8,13 @@ from shoal.node.chaos.faults import PORTS_MAX, IpProtocol
 from shoal.node.chaos.kinds import Flows
 from shoal.node.model.call_protocols import CallProtocol
 from shoal.scenario.schema import model
+from shoal.scenario.schema.call_fault_steps import LoseRequestStep
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.values import Seconds
 from shoal.trial.evidence.calls import Connection, Link, link_of
 from shoal.trial.judge.connections import caller_with_stale_connection
 from shoal.trial.procedures.exits import services_that_exited
-from shoal.trial.procedures.recovery import recover
+from shoal.trial.procedures.recovery import recover, recover_from_call_fault
 from shoal.trial.procedures.trial import RUNS_MAX, NotMade, Trial, in_background
 from shoal.trial.records import FailedWithoutFault, IdleConnectionsDropped, QuietRestart
 from shoal.trial.stage.stage import UNTIL_HEALED
@@ -42,6 +43,20 @@ async def restart_quietly(trial: Trial) -> None:
         if not await recover(trial, first) or has_exited or not is_suspect:
             return
     trial.note(QuietRestart(first, trial.began, wait_s, trial.record.runs[-1]))
+
+
+async def break_first_connection(trial: Trial) -> None:
+    """Make a caller reconnect for the first time since its start, between a write and a read.
+
+    If it forgets the state of its session, it does so for good, and later tests agree with themselves again.
+    """
+    caller = trial.experiment.caller
+    await trial.restart(trial.copy.containers_of([caller]))
+    await trial.copy.wait_until_listening([caller])
+    if await recover(trial):
+        await trial.begin()
+        step = LoseRequestStep(times=1, **trial.scope_of(trial.site))
+        await recover_from_call_fault(trial, await trial.run_with_call_fault(step))
 
 
 async def drop_idle_connections(trial: Trial) -> None:

@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 
 from shoal.trial.plan.experiment import Method
 from shoal.trial.procedures import (
+    background,
     cut_replies,
     failed_calls,
     jobs,
@@ -32,6 +33,8 @@ PROCEDURES: dict[Method, Callable[[Trial], Awaitable[None]]] = {
     Method.LOSE_REQUEST: failed_calls.fail_calls,
     Method.LOSE_ONCE: failed_calls.fail_calls,
     Method.LOSE_SILENTLY: failed_calls.fail_calls,
+    Method.LOSE_JOB: background.lose_job,
+    Method.FIRST_RECONNECTION: pools.break_first_connection,
     Method.QUIET_RESTART: pools.restart_quietly,
     Method.REPEATED_RESTART: outages.restart_repeatedly,
     Method.KILL_DURING_JOB: jobs.interrupt_job,
@@ -42,7 +45,7 @@ PROCEDURES: dict[Method, Callable[[Trial], Awaitable[None]]] = {
     Method.CUT_REPLY: cut_replies.cut_reply,
     Method.LATE_REPLY: late_replies.reply_late,
     Method.SHUTDOWN: shutdown.stop_during_request,
-    Method.LONG_OUTAGE: outages.interrupt_service,
+    Method.LONG_OUTAGE: outages.keep_down,
     Method.ABSENT_AT_START: outages.start_without_callees,
     Method.LOSE_HOST: outages.lose_host,
     Method.KILL_REPLICA: outages.interrupt_service,

@@ -24,6 +24,7 @@ from shoal.trial.plan.experiment import Experiment, Method
 from shoal.trial.records import ExperimentRecord, Observation, Period
 from shoal.trial.result import TESTS
 from shoal.trial.stage.copies import ProjectCopy, Shared
+from shoal.trial.stage.fault_free import PAUSE_S
 from shoal.trial.stage.stage import UNTIL_HEALED, Inconclusive, Stage
 
 HANG_S = 6.0
@@ -257,8 +258,10 @@ class Trial:
             async with in_background(self.run_tests(extra_s=limit_s)) as testing:
                 fault = fault or await self._inject_after_job_is_taken(step)
                 await asyncio.wait([testing], timeout=self.baseline.took_s + limit_s)
+                if self.site.is_late:
+                    await self.stage.sleep(PAUSE_S)
                 await self.heal(fault)
-            run = self.stage.with_calls(testing.result())
+            run = self.stage.with_calls(testing.result(), self.healed if self.site.is_late else 0.0)
             hits = run.hits_of(fault)
             if hits and (self._is_at_site(hits[0]) or (run.problem and not self.site.is_in_job)):
                 self.faulted = FaultedRun(run, fault, hits[0])
@@ -283,7 +286,7 @@ class Trial:
         """Return False if the fault has hit a poll, or a heartbeat has shifted the count of unread calls."""
         if self.site.is_in_job:
             return not self.baseline.is_routine(hit)
-        is_cut_short = self.experiment.method is Method.LOSE_ONCE
+        is_cut_short = self.experiment.method in (Method.LOSE_ONCE, Method.FIRST_RECONNECTION)
         return bool(self.site.kind) or is_cut_short or has_size_like(hit, [self.site.size])
 
     def missed_call(self) -> Exception:

@@ -12,6 +12,7 @@ from functools import partial
 from typing import Literal, Protocol
 
 from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.trial.evidence.background import Periods
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.evidence.calls import Connection, Link
 from shoal.trial.evidence.runs import UserTestsResult
@@ -85,6 +86,8 @@ class Shared:
     """How long after its kill each worker has got its job again."""
     without_redelivery: set[str] = field(default_factory=set)
     """The workers for whose job Shoal has waited in vain."""
+    periods: Periods = field(default_factory=dict)
+    """The periodic calls that any copy has seen."""
     clean_runs: int = 0
     """How often in a row the tests were seen to pass after a fresh start, without a fault."""
     leftover_failures: set[frozenset[object]] | None = None

@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Sequence
 
 from shoal.node.chaos.durations import span
 from shoal.scenario.results.output_excerpt import mask_numbers_and_ids
+from shoal.trial.evidence.background import links_with_sessions
 from shoal.trial.evidence.baseline import FaultFreeBaseline, Tests
 from shoal.trial.evidence.calls import Link, is_troubled
 from shoal.trial.evidence.graph import call_graph_edges, calls_at_start
@@ -88,7 +89,8 @@ async def measure_baseline(
     if findings := (await stage.run.check_and_build_result()).verdict.findings:
         reason = f"the project fails without a fault: {findings[0].sentence}"
         raise ExperimentsStopped(reason, logs=await describe_containers(stage.run))
-    usual = UsualCalls([stage.with_calls(run) for run in runs])
+    between = [stage.calls.calls_between(run.ended, run.ended + PAUSE_S) for run in runs]
+    usual = UsualCalls([stage.with_calls(run) for run in runs], between)
     links = call_graph_edges(stage.calls.connections(), usual)
     used = [link for link in links if link.is_used]
     serving = {site.link.caller for site in usual.sites if site.is_awaited}
@@ -127,6 +129,7 @@ async def measure_baseline(
         marks={service: job_marks(busy[service], idle[service]) for service in busy},
         idle=idle,
         calls=stage.calls.calls_between(runs[0].began),
+        sessions=links_with_sessions(stage.calls.calls_between(-math.inf), usual),
         workers=tuple(
             service
             for service in busy

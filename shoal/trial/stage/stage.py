@@ -215,9 +215,9 @@ class Stage:
         )
         return self.with_calls(result)
 
-    def with_calls(self, run: UserTestsResult) -> UserTestsResult:
-        """Return a run with the calls that the log has for it now."""
-        calls = self.calls.calls_between(run.began, run.ended)
+    def with_calls(self, run: UserTestsResult, until: float = 0.0) -> UserTestsResult:
+        """Return a run with the calls that the log has for it now, and with those ``until`` a later time."""
+        calls = self.calls.calls_between(run.began, max(run.ended, until))
         requests = [call for call in calls if is_work(call) and call.caller in (TESTS, self._options.tester)]
         return replace(run, calls=calls, requests=requests)
 

@@ -113,6 +113,8 @@ class Commands:
             self.rpush(target, value)
         return value
 
+    lmove = blmove
+
 
 async def store(process, data):
     commands, ended = Commands(data), asyncio.Future()
