@@ -39,6 +39,8 @@ class ExpectedWrite:
     most: int
     in_time: int
     """How many of them are done before the tests' last request, so that the tests can depend on them."""
+    is_racing: bool
+    """Whether they are of a job that can be done only while that last request is open."""
     is_unique: bool
     """Whether no two of them have the same bytes, as with a new name in each run."""
     delay_s: float
@@ -77,6 +79,7 @@ class WriteCounter:
             for write in self.expected
             if write.in_time and (request := accepted.get(write.trigger))
             if run.requests[-1].began >= request.began + write.delay_s
+            or (write.is_racing and run.requests[-1] is not request)
         ]
 
     def overdue(self, run: UserTestsResult, earlier: Sequence[Call], faults: Faults) -> list[ExpectedWrite]:
@@ -193,13 +196,16 @@ class WriteCounter:
             made = [writes_of_run[trigger, site] for writes_of_run in writes]
             if not all(made):
                 continue
+            in_time = min(_count_in_time(own, run, Faults()) for own, run in zip(made, runs, strict=True))
+            is_racing = not (in_time or site.parent) and all(map(UserTestsResult.may_have_read, runs, made))
             yield ExpectedWrite(
                 trigger=trigger,
                 site=site,
                 example=made[-1][0],
                 least=min(map(len, made)),
                 most=max(map(len, made)),
-                in_time=min(_count_in_time(own, run, Faults()) for own, run in zip(made, runs, strict=True)),
+                in_time=in_time or int(is_racing),
+                is_racing=is_racing,
                 is_unique=len({call.request_digest for own in made for call in own}) == sum(map(len, made)),
                 delay_s=max(
                     (own[0].ended or own[0].began) - requests[trigger].began

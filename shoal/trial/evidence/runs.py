@@ -43,6 +43,13 @@ class UserTestsResult:
         """Return the calls that the fault with this id has hit."""
         return [call for call in self.calls if call.fault == fault]
 
+    def may_have_read(self, writes: Sequence[Call]) -> bool:
+        """Return whether the last request is a read that can have seen one of these writes."""
+        last = self.requests[-1]
+        inner = [call for call in self.calls if self.tree.parent_of(call) is last]
+        looked = max(call.ended or call.began for call in inner or [last])
+        return not last.may_write and any(write.began <= looked for write in writes)
+
     def requests_around(self, call: Call) -> list[Call]:
         """Return the tests' requests that were open when another call began."""
         return [request for request in self.requests if request is not call and encloses(request, call)]

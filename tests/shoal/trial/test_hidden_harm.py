@@ -9,6 +9,7 @@ import pytest
 from tests.shoal.trial.applications import (
     Client,
     Idempotent,
+    Queueing,
     Web,
     add_and_count,
     jobs,
@@ -135,7 +136,7 @@ def test_the_equal_request_of_another_test_is_no_retry():
     assert notes(Idempotent.service(), two_tests).tried("*lose reply to SADD").verdict.word == "passed"
 
 
-def fetching_worker(verb, *, looks_again, acknowledges_after_s=0.0):
+def fetching_worker(verb, *, looks_again, work_s=0.0, acknowledges_after_s=0.0):
     async def program(process, volume):
         db, may_have_job = Client(process), True
         while True:
@@ -143,6 +144,7 @@ def fetching_worker(verb, *, looks_again, acknowledges_after_s=0.0):
                 name = may_have_job and await db("LINDEX", "taken")
                 may_have_job = bool(name)
                 if name := name or await db(verb, "jobs", "taken"):
+                    await asyncio.sleep(work_s)
                     await db("SADD", name, 1)
                     await asyncio.sleep(acknowledges_after_s)
                     await db("LREM", "taken", name)
@@ -161,6 +163,24 @@ def test_a_job_whose_worker_never_hears_of_it_does_not_pass(verb):
     assert unexplained_of(result) == [f"unexplained:worker:db:{verb}@background:missing-write"]
     result = jobs(fetching_worker(verb, looks_again=True)).tried("*lose the job*")
     assert (ids_of(result), len(result.rows), "not every run" in gaps_of(result)) == ([], 1, False)
+
+
+class Leisurely(Queueing):
+    async def get(self, name):
+        await asyncio.sleep(0.3)
+        return await super().get(name)
+
+
+@pytest.mark.parametrize(("looks_again", "word"), [(False, "undecided"), (True, "passed")])
+def test_a_job_that_is_usually_done_during_the_last_request_is_counted(looks_again, word):
+    worker = fetching_worker("BLMOVE", looks_again=looks_again, work_s=0.1)
+    project = notes(Leisurely.service(), partial(add_and_count, polls=6), {"worker": worker})
+    assert project.tried("*lose the job*").verdict.word == word
+
+
+def test_a_job_for_which_the_last_request_waits_may_be_late():
+    worker = fetching_worker("BLMOVE", looks_again=True, work_s=0.1)
+    assert ids_of(notes(Leisurely.service(), others={"worker": worker}).tried("worker: kill")) == []
 
 
 def test_an_acknowledgment_just_after_the_tests_gets_its_faults():
