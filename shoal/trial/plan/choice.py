@@ -269,14 +269,26 @@ class _Planner:
             method = Method.ANSWER_503 if site.traits.can_be_answered else Method.LOSE_REQUEST
             self._add(method, link.callee, link.caller, site)
 
+    def _add_cut_replies(self, link: CallGraphEdge, reads: Sequence[CallSite]) -> None:
+        """Cut the downloads that a write may store, and the largest of the others, which a cache may keep.
+
+        Drivers of stores check the length of a reply. Not every HTTP client does.
+        """
+        downloads = [site for site in reads if site.traits.can_be_answered and not site.is_blocking]
+        others = [
+            site
+            for site in downloads
+            if site.reply_size and not site.serves_write and (site.link, site.kind) not in self._fetches
+        ]
+        others.sort(key=lambda site: site.reply_size)
+        for site in [*(site for site in downloads if site.serves_write), *others[-1:]][:SITES_MAX]:
+            self._add(Method.CUT_REPLY, link.callee, link.caller, site)
+
     def _add_reads_and_holds(self, link: CallGraphEdge, sites: Sequence[CallSite]) -> None:
         awaited_first = sorted(sites, key=lambda site: not site.is_awaited)
         reads = [site for site in awaited_first if site.kind and not site.is_write]
         self._add_failed_reads(link, reads)
-        # Drivers of stores check the length of a reply. Not every HTTP client does, and a write may store it.
-        downloads = [site for site in reads if site.traits.can_be_answered and site.serves_write]
-        for site in downloads[:SITES_MAX]:
-            self._add(Method.CUT_REPLY, link.callee, link.caller, site)
+        self._add_cut_replies(link, reads)
         held: dict[tuple[str, bool], CallSite] = {}
         for site in awaited_first:
             if site.is_blocking and site.kind:

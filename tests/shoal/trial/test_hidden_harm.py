@@ -1,11 +1,12 @@
 """Harm behind an error that the tests outlast, and harm to work for which no request waits, never passes."""
 
 import asyncio
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import partial
 
 import pytest
 
+from shoal.node.programs.resolve import address_of
 from tests.shoal.trial.applications import (
     Client,
     Idempotent,
@@ -260,3 +261,22 @@ def test_a_job_that_is_given_up_in_a_long_outage_does_not_pass():
 
     assert unexplained_of(tried(9)) == ["unexplained:worker:renderer:LLEN@background:abandoned-job"]
     assert ids_of(tried(1000)) == []
+
+
+@pytest.mark.parametrize(("keeps_part", "word"), [(True, "undecided"), (False, "passed")])
+def test_a_download_for_a_read_is_cut_short(keeps_part, word):
+    class Mirror(Web):
+        async def get(self, name):
+            reply = b""
+            stream = await self.process.sandbox.connect_tcp(await address_of(self.process, "origin"), 80)
+            with closing(stream):
+                await stream.write(b"GET /song HTTP/1.1\r\nHost: origin\r\n\r\n")
+                while part := await stream.read():
+                    reply += part
+            if reply.endswith(b"\r\n0\r\n"):
+                return await super().get(name) + self.volume.get(name, 0)
+            self.volume[name] = int(keeps_part)
+            raise ConnectionError
+
+    project = notes(Mirror.service(), patient_tests, {"origin": Web.service()})
+    assert project.tried("*cut off*").verdict.word == word
