@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from dataclasses import replace
 
 from shoal.trial.evidence.calls import ANSWERED, Call, Link, is_troubled, is_work, link_of
 from shoal.trial.evidence.runs import UserTestsResult
@@ -14,7 +15,8 @@ from shoal.trial.evidence.tree import CallTree
 class UsualCalls:
     """The calls of several passed runs of the tests."""
 
-    def __init__(self, runs: Sequence[UserTestsResult]) -> None:
+    def __init__(self, runs: Sequence[UserTestsResult], between: Sequence[Sequence[Call]] = ()) -> None:
+        """``between`` has for each run the calls that began in the pause after it."""
         self.runs = runs
         self._fixed_segments = set.intersection(
             *({segment for call in run.calls for segment in call.kind.split("/")} for run in runs)
@@ -24,6 +26,12 @@ class UsualCalls:
         """The links and kinds of the calls that each run has."""
         self.seen = set.union(*kinds_by_run)
         self._answers = {self._answer_of(call) for run in runs for call in run.calls}
+        replies = [self._replies_by_kind(run) for run in runs]
+        self._fixed_replies = {
+            key: digests
+            for key, digests in replies[0].items()
+            if all(other.get(key) == digests for other in replies)
+        }
         self._requests = set.intersection(*({self.key_of(call) for call in run.requests} for run in runs))
         counts = [self._count_answers(run) for run in runs]
         self._least_answers = Counter(
@@ -33,12 +41,23 @@ class UsualCalls:
                 if all(answer in other for other in counts)
             }
         )
-        self.sites = list(find_sites(runs, self.kind_of, self.regular))
+        self.sites = self._find_sites(between or [()] * len(runs))
         last_first = self.sites[::-1]
         self._first_sites = {(site.link, site.kind): site for site in last_first}
         self._first_sites_by_parent = {(site.link, site.kind, site.parent): site for site in last_first}
-        self.background = {(site.link, site.kind) for site in self.sites if not site.is_awaited}
-        """The links and kinds of the calls for which no request waits."""
+        unawaited = {(site.link, site.kind) for site in self.sites if not site.is_awaited}
+        self.background = (unawaited & self.regular) - self._requests
+        """The links and kinds of the application's calls in each run for which no request waits."""
+
+    def _find_sites(self, between: Sequence[Sequence[Call]]) -> list[CallSite]:
+        """Include the last writes of a job, such as its acknowledgment, which race with the end of a run."""
+        runs = []
+        for run, calls in zip(self.runs, between, strict=True):
+            writes = [call for call in calls if call.is_write and is_work(call) and not call.is_blocking]
+            late = [call for call in writes if self.key_of(call) not in self.regular]
+            runs.append(replace(run, calls=[*run.calls, *late]) if late else run)
+        kinds = set.intersection(*(set(map(self.key_of, filter(is_work, run.calls))) for run in runs))
+        return list(find_sites(runs, self.kind_of, kinds))
 
     def kind_of(self, call: Call) -> str:
         """Return a call's kind, with `*` for each segment of its path that changes from run to run."""
@@ -79,7 +98,8 @@ class UsualCalls:
             if other.began < call.began and first.has_kind_of(other)
             if not first.is_awaited or tree.parent_of(other) is parent
         }
-        return alike[min(len(earlier - {call.request_digest}), len(alike) - 1)]
+        count = len(earlier - {call.request_digest})
+        return next((site for site in reversed(alike) if site.earlier_writes <= count), alike[0])
 
     def is_background_work(self, call: Call) -> bool:
         """Return whether each run has a call of this kind for which no request waits."""
@@ -109,6 +129,16 @@ class UsualCalls:
         """Return whether a run has got each answer that the tests always get."""
         return self._count_answers(run) >= self._least_answers
 
+    def has_other_content(self, run: UserTestsResult) -> bool:
+        """Return whether a request whose replies are the same in each usual run has got another reply."""
+        replies = self._replies_by_kind(run)
+        return any(not digests <= self._fixed_replies.get(key, digests) for key, digests in replies.items())
+
+    def has_same_content(self, request: Call, run: UserTestsResult) -> bool:
+        """Return whether the requests of one kind have got just the replies that they always get."""
+        key = self.key_of(request)
+        return self._replies_by_kind(run).get(key, set()) == self._fixed_replies.get(key)
+
     def has_polled_as_usual(self, run: UserTestsResult) -> bool:
         """Return whether tests that poll for a job have got a result, and have not waited in vain."""
         usual_count = max(len(usual.requests) for usual in self.runs)
@@ -120,6 +150,13 @@ class UsualCalls:
         answered = [request for request in run.requests if request.outcome in ANSWERED]
         writes = Counter(self._answer_of(request) for request in answered if request.is_write)
         return writes | Counter(set(map(self._answer_of, answered)))
+
+    def _replies_by_kind(self, run: UserTestsResult) -> dict[tuple[Link, str], set[int]]:
+        replies: dict[tuple[Link, str], set[int]] = {}
+        for request in run.requests:
+            if request.kind and request.outcome in ANSWERED:
+                replies.setdefault(self.key_of(request), set()).add(request.reply_digest)
+        return replies
 
     def _answer_of(self, call: Call) -> tuple[Link, str, str, str]:
         return *self.key_of(call), call.outcome, call.status

@@ -9,7 +9,7 @@ import pytest
 from shoal.trial.report.formats import as_json, as_junit
 from shoal.trial.report.summary import try_report_lines
 from tests.shoal.trial.applications import Client, Web, add_and_count, jobs, new_name, notes, request, worker
-from tests.shoal.trial.simulated import Service, exact_ids_of, gaps_of, ids_of, unexplained_of
+from tests.shoal.trial.simulated import Service, exact_ids_of, gaps_of, ids_of, now, unexplained_of
 from tests.support.choice import sampled
 from tests.tools.known_truth.projects.build import Project
 from tests.tools.known_truth.projects.draw import check_pair, check_project
@@ -243,3 +243,59 @@ def test_a_generated_project_gets_its_true_verdict(seed):
 def test_an_accepted_bug_of_a_generated_project_excuses_no_other(seed):
     checks = check_pair(seed)
     assert [checked.word for checked in checks] == ["passed", "failed", "failed"], checks
+
+
+class Racing(Web):
+    async def get(self, name):
+        counting = self.process.start(Client(self.process, timeout_s=None), "LLEN", name)
+        done, _ = await asyncio.wait([counting], timeout=1.5)
+        return counting.result() if done else 0
+
+
+class WrongAfterPause(Web):
+    async def get(self, name):
+        with suppress(OSError):
+            return await super().get(name)
+        await asyncio.sleep(1)
+        return await super().get(name) + 1
+
+
+class RacingWithNonce(Racing):
+    async def get(self, name):
+        return 10**9 * await super().get(name) + int(new_name())
+
+
+async def count_beside_nonce(connect):
+    await request(connect, "POST", name := new_name())
+    assert await request(connect, "GET", name) // 10**9 == 1
+
+
+def test_an_answer_without_the_reply_that_it_needs_is_not_only_slow():
+    result = notes(RacingWithNonce.service(), count_beside_nonce).tried("*hold reply to LLEN")
+    assert unexplained_of(result) == [GUESS]
+
+
+@pytest.mark.parametrize(("web", "experiment"), [(Racing, "*hold reply to LLEN"), (WrongAfterPause, "*LLEN")])
+def test_a_delay_does_not_excuse_a_wrong_answer(web, experiment):
+    assert unexplained_of(notes(web.service()).tried(experiment)) == [GUESS]
+
+
+@pytest.mark.parametrize(("reaction", "found"), [(SKIPS, ["false-success:web:store"]), (STARTS_AGAIN, [])])
+def test_the_next_unread_call_of_a_request_does_not_pass_for_its_lost_write(reaction, found):
+    project = serving(("add", reaction), ("tidy", "fail"), protocol="unread")
+    assert ids_of(project.tried("*call once")) == found
+
+
+def test_an_unchanged_answer_without_an_optional_reply_is_only_slow():
+    class Patient(Web):
+        async def get(self, name):
+            optional = self.process.start(Client(self.process, timeout_s=None), "LINDEX", 1)
+            await asyncio.wait([optional], timeout=1)
+            return await super().get(name)
+
+    async def in_a_hurry(connect):
+        began = now()
+        await add_and_count(connect)
+        assert now() < began + 1
+
+    assert notes(Patient.service(), in_a_hurry).tried("*hold reply to LINDEX").verdict.word == "passed"
