@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from shoal.scenario.schema.saved_finding import ERROR_KINDS, FINDING_KINDS
-from shoal.trial.findings import TryFinding
+from shoal.trial.findings import TryFinding, Unexplained
 from shoal.trial.report.formats import as_json
 from shoal.trial.result import TryCommandResult
 from tests.tools.yardstick.__main__ import print_table
@@ -67,6 +67,15 @@ def test_an_unlisted_error_of_a_repair_fails(
     assert (f"FALSE ERROR {finding}" in capsys.readouterr().out) == is_false
 
 
+@pytest.mark.parametrize(("call", "is_listed"), [("EXEC", True), ("SET", False)])
+def test_unlisted_unexplained_harm_of_a_repair_fails(
+    call: str, is_listed: bool, capsys: pytest.CaptureFixture[str]
+) -> None:
+    seen = Unexplained(id=f"unexplained:worker:redis:{call}@background:missing-write", summary="")
+    assert print_table(["celery-lost-job"], {(CELERY, "fixed"): tried(unexplained=(seen,))}) == is_listed
+    assert (f"UNEXPLAINED {seen.id}" in capsys.readouterr().out) != is_listed
+
+
 @pytest.mark.parametrize("count", [18, 19])
 def test_the_whole_table_needs_nineteen(count: int) -> None:
     assert are_enough({name: Score(row < count, "") for row, name in enumerate(BUGS)}) == (count == 19)
@@ -85,5 +94,7 @@ def test_a_project_that_never_works_does_not_show_its_bug() -> None:
 
 def test_the_table_names_kinds_and_triggers_that_exist() -> None:
     for bug in BUGS.values():
-        assert {*bug.kinds, *(other.kind for other in bug.project.other_bugs)} <= set(FINDING_KINDS)
+        assert {*bug.kinds, *(other.kind for other in bug.project.other_bugs if not other.ids)} <= set(
+            FINDING_KINDS
+        )
         assert (HERE / "projects" / bug.project.name / bug.trigger).exists()

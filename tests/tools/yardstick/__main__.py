@@ -13,7 +13,7 @@ import click
 
 from tests.support.debian import NoPackages
 from tests.tools.yardstick.runs import Run
-from tests.tools.yardstick.score import Tried, are_enough, false_errors, score
+from tests.tools.yardstick.score import Tried, are_enough, false_doubts, false_errors, score
 from tests.tools.yardstick.table import BUGS, VARIANTS, Project
 
 
@@ -37,7 +37,7 @@ def check_trigger(run: Run) -> bool:
 
 
 def print_table(names: list[str], results: Mapping[tuple[Project, str], Tried]) -> bool:
-    """Print a row for each bug and each false error, and return whether the yardstick is met."""
+    """Print a row for each bug, false error and unexplained harm, and return whether the yardstick is met."""
     scores = {}
     for name in names:
         bug = BUGS[name]
@@ -51,10 +51,15 @@ def print_table(names: list[str], results: Mapping[tuple[Project, str], Tried]) 
     false = [(project, found) for project, tried in repairs.items() for found in false_errors(project, tried)]
     for project, found in false:
         click.echo(f"{project.name:23} FALSE ERROR {found.id}: {found.summary}")
+    doubts = [(project, seen) for project, tried in repairs.items() for seen in false_doubts(project, tried)]
+    for project, seen in doubts:
+        click.echo(f"{project.name:23} UNEXPLAINED {seen.id}: {seen.summary}")
     count = sum(result.is_found for result in scores.values())
-    click.echo(f"bugs found: {count} of {len(scores)}; false errors: {len(false)}")
+    click.echo(
+        f"bugs found: {count} of {len(scores)}; false errors: {len(false)}; unexplained: {len(doubts)}"
+    )
     is_met = are_enough(scores) if scores else not any(tried.gap for tried in repairs.values())
-    return is_met and not false
+    return is_met and not (false or doubts)
 
 
 @click.command()
@@ -69,7 +74,7 @@ def print_table(names: list[str], results: Mapping[tuple[Project, str], Tried]) 
 @click.option("--triggers", is_flag=True, help="Check the projects: play the known trigger of each bug.")
 @click.option("--one-copy", is_flag=True, help="Give `shoal try` only one copy of each project.")
 def main(chosen: str, jobs: int, variant: str | None, kept: Path, triggers: bool, one_copy: bool) -> None:
-    """Run `shoal try` on known bugs. Exit with 1 if it finds too few, or accuses a repair."""
+    """Run `shoal try` on known bugs. Exit with 1 if it finds too few, or accuses or doubts a repair."""
     names = list(BUGS if chosen == "all" else dict.fromkeys(chosen.split(",")))
     if unknown := [name for name in names if name not in BUGS]:
         raise click.UsageError(f'there is no bug "{unknown[0]}": choose all, or from {", ".join(BUGS)}')

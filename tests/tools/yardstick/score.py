@@ -20,6 +20,13 @@ class Found(msgspec.Struct, frozen=True):
     experiment: str = ""
 
 
+class Unexplained(msgspec.Struct, frozen=True):
+    """Harm that no finding of `shoal try` explains."""
+
+    id: str
+    summary: str = ""
+
+
 class Tried(msgspec.Struct, frozen=True):
     """The part of `shoal try --json` that is scored."""
 
@@ -28,6 +35,7 @@ class Tried(msgspec.Struct, frozen=True):
     left_out: tuple[str, ...] = ()
     undecided: tuple[str, ...] = ()
     """Each entry for an experiment begins with its name and a colon."""
+    unexplained: tuple[Unexplained, ...] = ()
 
     @property
     def gap(self) -> str:
@@ -68,6 +76,12 @@ def false_errors(project: Project, repaired: Tried) -> list[Found]:
     known = {(other.service, other.kind) for other in project.other_bugs}
     errors = [found for found in repaired.findings if found.severity == "error"]
     return [found for found in errors if (found.service, found.kind) not in known]
+
+
+def false_doubts(project: Project, repaired: Tried) -> list[Unexplained]:
+    """Return the unexplained harm of a repair, without that of the other bugs that it is known to have."""
+    known = {name for other in project.other_bugs for name in other.ids}
+    return [seen for seen in repaired.unexplained if seen.id not in known]
 
 
 def are_enough(scores: Mapping[str, Score]) -> bool:

@@ -19,7 +19,10 @@ class OtherBug:
 
     service: str
     kind: str
+    """The kind of its finding, or "unexplained"."""
     source: str
+    ids: tuple[str, ...] = ()
+    """The exact ids of its unexplained harm."""
 
 
 @dataclass(frozen=True)
@@ -74,6 +77,15 @@ CELERY = Project(
     pypi("celery==5.4.0", "kombu==5.4.2", "redis==5.0.8", *FLASK),
     other_bugs=(
         OtherBug("worker", "dead-connection", "it hangs after a lost host, probably celery/celery#7468"),
+        OtherBug(
+            "worker",
+            "unexplained",
+            "it pops a job, and loses it if the transaction that notes the job fails: celery/celery#1392",
+            tuple(
+                f"unexplained:worker:redis:{call}@background:missing-write"
+                for call in ("ZADD", "HSET", "EXEC")
+            ),
+        ),
     ),
 )
 

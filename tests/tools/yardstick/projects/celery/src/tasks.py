@@ -17,4 +17,9 @@ store = redis.Redis("redis", db=1)
 @queue.task
 def render(name):
     time.sleep(0.5)
-    store.set(name, 1)
+    # Celery also acknowledges a job that has raised an exception, so the job itself must try again.
+    while True:
+        try:
+            return store.set(name, 1)
+        except redis.RedisError:
+            time.sleep(1)
