@@ -51,6 +51,8 @@ REDIS_TRAITS = ProtocolTraits(
 
 _MAX_WORDS = 16
 _MAX_WORD_BYTES = 40
+_SCRIPT_HASH_BYTES = 40
+"""A script counts with the size of its hash, because drivers send either for the same call."""
 _DESCRIBED_AT_END = DECIDED_BY_ARGUMENTS | NEEDS_LATER_ARGUMENTS
 _LENGTH = re.compile(rb".(-1|\d{1,10})\r\n")
 _COMMAND = re.compile(rb"[A-Za-z_][\w.-]{0,31}")
@@ -128,6 +130,8 @@ class RedisParser(Parser):
                 for index in range(count):
                     part = Content()
                     head = yield from _read_string(stream, (yield from stream.take_line()), part)
+                    if index == 1 and _parse_command(words[0].head) == "EVAL":
+                        part.size = _SCRIPT_HASH_BYTES
                     content.include(part)
                     if index < _MAX_WORDS:
                         words.append(_Word(head, part.digest))

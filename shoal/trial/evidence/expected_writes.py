@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -13,10 +14,15 @@ from shoal.trial.evidence.calls import Call, Link, has_size_like, is_same_statem
 from shoal.trial.evidence.retries import Retry
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite
+from shoal.trial.evidence.tree import CallTree
 from shoal.trial.evidence.usual import UsualCalls
 
 BATCH_FACTOR = 1.3
 """A write that is this many times larger than usual may store the results of several jobs."""
+OTHER_WRITE_FACTOR = 1.3
+"""Two writes of a job whose sizes always differ by this factor are counted apart, even if of one kind."""
+LIFETIME_SHARE = 0.5
+"""The lifetimes that one place gives its keys differ by at most this share of the longer one."""
 
 
 class Trigger(NamedTuple):
@@ -66,6 +72,16 @@ class WriteCounter:
     ) -> None:
         """``calls`` are those of the usual runs and of the time after them. Only ``sites`` are counted."""
         self._usual, self._sites, self._is_routine = usual, sites, is_routine
+        self._variants = {site: _variants_of(site, sites, usual) for site in sites if _is_of_job(site)}
+        self._lifetimes_s = {
+            site: {call.lifetime_s for call in calls if site.has_kind_of(call)} for site in self._variants
+        }
+        counted = {(site.link, site.kind) for site in sites if site.kind}
+        self._sites_of_reads = [
+            site
+            for site in usual.sites
+            if site.is_awaited and site not in sites and (site.link, site.kind) in counted
+        ]
         self.expected = list(self._learn(calls))
 
     def awaited(self, run: UserTestsResult) -> list[ExpectedWrite]:
@@ -95,11 +111,10 @@ class WriteCounter:
         Of ``calls``, those before the first run only show which writes belong to earlier jobs.
         """
         alike = [expected for expected in self.expected if expected.site == write.site]
-        accepted = [trigger for run in runs for trigger in self._accepted_triggers(run)]
-        owed = sum(accepted.count(expected.trigger) * expected.least for expected in alike)
+        owed = self._count_owed(alike, runs)
         if not owed:
             return True
-        to_callee = (call for call in calls if call.callee == write.example.callee)
+        to_callee = (call for call in self._without_reads(calls) if call.callee == write.example.callee)
         made = [
             call for call in to_callee if self.site_of(call) == write.site or self._stands_in(call, write)
         ]
@@ -111,6 +126,23 @@ class WriteCounter:
             )
         largest = max(site.size for site in self._sites if site.kind == write.site.kind)
         return len(arrived) >= owed or any(call.request_size > BATCH_FACTOR * largest for call in arrived)
+
+    def may_be_of_earlier_job(
+        self, write: ExpectedWrite, runs: Sequence[UserTestsResult], calls: Sequence[Call]
+    ) -> bool:
+        """Return whether a job was unfinished before ``runs``, and they have then got a write too many."""
+        alike = [expected for expected in self.expected if expected.site == write.site]
+        causes = {expected.trigger[:2]: expected.least for expected in reversed(alike)}
+        owed, made, digests = 0, 0, set[int]()
+        for call in self._without_reads(calls):
+            is_earlier = call.began < runs[0].began
+            if is_earlier and call.outcome == "ok":
+                owed += causes.get(self._usual.key_of(call), 0)
+            is_repeated = write.is_unique and call.request_digest in digests
+            if call.outcome == "ok" and not is_repeated and self.site_of(call) == write.site:
+                digests.add(call.request_digest)
+                owed, made = (max(0, owed - 1), made) if is_earlier else (owed, made + 1)
+        return owed > 0 and made > self._count_owed(alike, runs)
 
     def repetitions(self, run: UserTestsResult, earlier: Sequence[Call], faults: Faults) -> Iterator[Retry]:
         """Yield two calls of each write that has arrived more often than without a fault."""
@@ -130,19 +162,45 @@ class WriteCounter:
                     yield Retry(arrived[0], arrived[-1])
 
     def site_of(self, call: Call) -> CallSite | None:
-        """Return the first counted site that makes writes like a call. Unread calls differ only in size."""
+        """Return the counted site that stands for writes like a call. Unread calls differ only in size."""
         if not (call.may_write and is_work(call)) or call.is_blocking or self._is_routine(call):
             return None
         for site in self._sites:
             if site.has_kind_of(call) if site.kind else _is_like_unread(call, site):
-                return site
+                return self._variant_like(call, site) if site in self._variants else site
         return None
+
+    def _variant_like(self, call: Call, site: CallSite) -> CallSite | None:
+        """Tell the writes of a job from each other, and from a lock that its library takes now and then."""
+        lifetimes_s = self._lifetimes_s[site]
+        if not any(math.isclose(call.lifetime_s, usual_s, rel_tol=LIFETIME_SHARE) for usual_s in lifetimes_s):
+            return None
+        return min(self._variants[site], key=lambda variant: abs(variant.size - call.request_size))
+
+    def _without_reads(self, calls: Sequence[Call]) -> Sequence[Call]:
+        """Leave out what only looks like a counted write, as the script that answers each poll of a test."""
+        if not self._sites_of_reads:
+            return calls
+        tree = CallTree(calls)
+
+        def serves_read(call: Call, site: CallSite) -> bool:
+            request = tree.parent_of(call)
+            is_alike = site.has_kind_of(call) and has_size_like(call, [site.size])
+            return is_alike and request is not None and self._usual.kind_of(request) == site.parent
+
+        return [call for call in calls if not any(serves_read(call, site) for site in self._sites_of_reads)]
+
+    def _count_owed(self, writes: Sequence[ExpectedWrite], runs: Sequence[UserTestsResult]) -> int:
+        accepted = [trigger for run in runs for trigger in self._accepted_triggers(run)]
+        return sum(accepted.count(write.trigger) * write.least for write in writes)
 
     def _stands_in(self, call: Call, write: ExpectedWrite) -> bool:
         """Return whether an unusual call makes a write in another way, as the relay of an outbox does."""
         is_alike = matches_kind(write.site.kind, call.kind) or is_same_statement(call, write.example)
         is_unusual = self._usual.key_of(call) not in self._usual.seen
-        return call.is_write and call.callee == write.example.callee and is_alike and is_unusual
+        if not (call.is_write and call.callee == write.example.callee and is_alike and is_unusual):
+            return False
+        return not any(site.kind and site.has_kind_of(call) for site in self._usual.sites)
 
     def _accepted_triggers(self, run: UserTestsResult) -> dict[Trigger, Call]:
         return {trigger: call for trigger, call in self._triggers(run).items() if call.outcome == "ok"}
@@ -178,7 +236,7 @@ class WriteCounter:
             for run, writes_of_run in zip(runs, writes, strict=True)
             for trigger, request in self._triggers(run).items()
         ]
-        for call in calls:
+        for call in self._without_reads(calls):
             position = bisect_right(triggers, call.began, key=lambda entry: entry[0])
             if position and (site := self.site_of(call)):
                 _, writes_of_run, trigger = triggers[position - 1]
@@ -207,6 +265,26 @@ class WriteCounter:
             )
 
 
+def _is_of_job(site: CallSite) -> bool:
+    return bool(site.kind) and not site.parent
+
+
+def _variants_of(first: CallSite, sites: Sequence[CallSite], usual: UsualCalls) -> list[CallSite]:
+    """Return a site for each clearly different size that a job's writes of one kind have in every run."""
+    variants: list[CallSite] = []
+    for site in sites:
+        if (site.link, site.kind, site.parent) != (first.link, first.kind, first.parent):
+            continue
+        is_steady = all(
+            any(site.has_kind_of(call) and has_size_like(call, [site.size]) for call in run.calls)
+            for run in usual.runs
+        )
+        sizes = (sorted((site.size, other.size)) for other in variants)
+        if is_steady and all(larger > OTHER_WRITE_FACTOR * smaller for smaller, larger in sizes):
+            variants.append(site)
+    return variants if len(variants) > 1 else [first]
+
+
 def _is_like_unread(call: Call, site: CallSite) -> bool:
     return not call.kind and link_of(call) == site.link and has_size_like(call, [site.size])
 
@@ -216,7 +294,7 @@ def _may_have_arrived(call: Call, faults: Faults) -> bool:
 
 
 def _count_in_time(writes: Sequence[Call], run: UserTestsResult, faults: Faults) -> int:
-    """Count the writes that were certainly done before the last request of a run."""
+    """Count the writes that were done when the tests last looked."""
     ends = [call.began for call in writes if call.fault in faults.after_arrival]
     ends += [
         call.ended
@@ -224,4 +302,15 @@ def _count_in_time(writes: Sequence[Call], run: UserTestsResult, faults: Faults)
         if call.ended is not None and call.outcome in ("ok", "refused")
         if call.fault not in faults.after_arrival
     ]
-    return sum(end <= run.requests[-1].began for end in ends)
+    return sum(end <= _last_look(run) for end in ends)
+
+
+def _last_look(run: UserTestsResult) -> float:
+    """Return when the tests have last looked at the data. A change that ends their polls can come late."""
+    *earlier, last = run.requests
+    is_poll = bool(earlier) and (earlier[-1].kind, earlier[-1].request_digest) == (
+        last.kind,
+        last.request_digest,
+    )
+    has_seen_change = is_poll and earlier[-1].reply_digest != last.reply_digest
+    return last.ended if has_seen_change and last.ended is not None else last.began

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Sequence
 
 from shoal.trial.evidence.answers import declined_requests, has_slow_request
@@ -17,6 +18,8 @@ from shoal.trial.records import SecondTry
 
 REDELIVERY_OUTAGES = 2
 """A job counts as lost after this many times `--outage`. Queues look for stalled jobs only now and then."""
+JOB_END_S = 2.0
+"""A worker that schedules a retry does so at most this long after the last usual write of its job."""
 ACKNOWLEDGE_REMEDY = "Acknowledge a job only if all its calls have succeeded, and try it again otherwise."
 START_AGAIN_REMEDY = "Make the write idempotent with a key, or retry only the call that has failed."
 CONTROL = "Control: the tests passed in between, without the fault."
@@ -138,9 +141,12 @@ def _has_finished_job(harm: Harm, hit: Call, case: Case) -> bool:
     baseline, usual = case.baseline, case.usual
     calls = [call for period in case.record.periods for call in period.calls if call.began > hit.began]
     writes = [call for call in calls if call.caller == hit.caller and call.is_write and not call.fault]
-    if any(usual.key_of(call) not in usual.seen and not baseline.is_routine(call) for call in writes):
-        return False  # it may have scheduled a retry
     *_, last = (write for write in baseline.writes.expected if write.site.link.caller == hit.caller)
     next_began = min((run.began for run in case.record.runs if run.began > harm.run.began), default=None)
     own = (call for call in writes if next_began is None or call.began < next_began)
-    return last == harm.missing[0] or any(baseline.writes.site_of(call) == last.site for call in own)
+    ends = [call.began for call in own if baseline.writes.site_of(call) == last.site]
+    if last != harm.missing[0] and not ends:
+        return False
+    until = math.inf if last == harm.missing[0] else ends[-1] + JOB_END_S
+    unusual = (call for call in writes if usual.key_of(call) not in usual.seen and call.began <= until)
+    return all(map(baseline.is_routine, unusual))  # any other write may have scheduled a retry

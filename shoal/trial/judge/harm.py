@@ -92,7 +92,7 @@ def _harm_of_run(run: UserTestsResult, period: records.Period, case: Case) -> Ha
         if has_definite_answer(repeated, run, usual) and not (is_only_slow and repeated.first.fault):
             sites = _suspected_sites(run, case, usual.site_at(repeated.first, run.tree))
             return Harm(effect="repeated-write", run=run, sites=sites, is_aimed=is_aimed, repeated=repeated)
-    if is_only_slow or declined_requests(run, usual):
+    if is_only_slow or declined_requests(run, usual) or _was_behind_earlier_job(run, period, case):
         return None
     sites = _suspected_sites(run, case, _first_unserved_site(run, case))
     return Harm(effect="wrong-result", run=run, sites=sites, is_aimed=is_aimed)
@@ -110,6 +110,17 @@ def _overdue_writes(run: UserTestsResult, period: records.Period, case: Case) ->
         if write in overdue
         or not (write.site.is_awaited or writes.has_arrived(write, earlier_runs, earlier_calls, faults))
     ]
+
+
+def _was_behind_earlier_job(run: UserTestsResult, period: records.Period, case: Case) -> bool:
+    """Return whether the write that came in time may be that of an earlier experiment's delayed job."""
+    writes = case.baseline.writes
+    runs = [other for other in period.runs if other.began >= run.began]
+    return any(
+        writes.may_be_of_earlier_job(write, runs, period.calls)
+        for write in writes.awaited(run)
+        if not write.site.is_awaited
+    )
 
 
 def _is_only_slow(run: UserTestsResult, case: Case) -> bool:
