@@ -20,7 +20,7 @@ from __future__ import annotations
 import heapq
 import math
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from itertools import accumulate
 
 from shoal.judge.contradiction import LinearizabilityViolation
@@ -52,7 +52,7 @@ def check_counter(model: Counter, operations: Sequence[Operation]) -> list[Findi
         return None  # a sum of floats depends on the order
     adds = [add for add in adds if add.argument]
     reads.sort(key=lambda read: read.end)
-    if (wrong := next(_reads_out_of_bounds(model.initial, adds, reads), None)) is not None:
+    if (wrong := _first_read_out_of_bounds(model.initial, adds, reads)) is not None:
         return [finding_from_violation(LinearizabilityViolation(model, wrong, (), tuple(operations)))]
     amounts = {add.argument for add in adds}
     signs = {1 if amount > 0 else -1 for amount in amounts}
@@ -70,12 +70,12 @@ def check_counter(model: Counter, operations: Sequence[Operation]) -> list[Findi
     return None
 
 
-def _reads_out_of_bounds(
+def _first_read_out_of_bounds(
     initial: int, adds: Sequence[Operation], reads: Sequence[Operation]
-) -> Iterator[Operation]:
-    """Yield the counter reads whose value is too low or too high for the adds made by then.
+) -> Operation | None:
+    """Return the first counter read whose value is too low or too high for the adds made by then, or None.
 
-    A read is also yielded if its change from ``initial`` is not a multiple of the GCD of all added amounts.
+    A read also counts if its change from ``initial`` is not a multiple of the GCD of all added amounts.
     """
     bounds = bounds_of_sum(adds)
     divisor = math.gcd(*{add.argument for add in adds}) or 1
@@ -83,12 +83,12 @@ def _reads_out_of_bounds(
         if not (
             isinstance(read.result, int) or (isinstance(read.result, float) and read.result.is_integer())
         ):
-            yield read
-            continue
+            return read
         added = int(read.result) - initial
         least, most = bounds(read)
         if added % divisor or not least <= added <= most:
-            yield read
+            return read
+    return None
 
 
 def bounds_of_sum(adds: Sequence[Operation]) -> Callable[[Operation], tuple[int, int]]:

@@ -191,3 +191,59 @@ def test_many_right_answers_around_a_wrong_one_are_not_mentioned() -> None:
     (finding,) = linearizable([*many, *reads, WRITE_2, asked("c read n3 9 9.2", None, 44)], REGISTER).findings
     assert [operation.argument for operation in finding.operations] == [44, 2, None]
     assert finding.sentence.endswith("2 had been confirmed at 8.71 s by n1, and nobody wrote 44 after that")
+
+
+def searched(kind: type[Model]) -> Model:
+    """Return a model with a ``step`` of its own, for which only the general search is used."""
+    return type("Own", (kind,), {"step": lambda *arguments: kind.step(*arguments)})()
+
+
+@pytest.mark.parametrize("kind", [Counter, Set, Queue, Lock])
+def test_the_search_refuses_a_function_that_the_model_lacks(kind: type[Model]) -> None:
+    with pytest.raises(ValueError, match="pop"):
+        linearizable([asked("a pop n1 1 2")], searched(kind))
+
+
+ADD_7, REMOVE_7 = asked("a add n1 1 2", 7), asked("a remove n1 3 4", 7)
+
+
+@pytest.mark.parametrize(
+    ("kind", "operations", "finding"),
+    [
+        (
+            Counter,
+            [asked("a add n1 1 9", 1), asked("b read n1 2 3", None, 1), asked("b read n2 4 5", None, 0)],
+            "stale value",
+        ),
+        (Set, [ADD_7, asked("b read n1 5 6", None, 7)], "impossible answer"),
+        (Set, [ADD_7, REMOVE_7, asked("b read n1 5 6", None, (7,))], "removed element"),
+        (Set, [ADD_7, REMOVE_7, asked("a add n1 5 6", 7), asked("b read n1 7 8", None, ())], "contradiction"),
+    ],
+)
+def test_the_search_names_the_mistakes_of_counters_and_sets(
+    kind: type[Model], operations: list[Operation], finding: str
+) -> None:
+    assert [found.kind for found in linearizable(operations, searched(kind)).findings] == [finding]
+    assert not linearizable(operations[:-1], searched(kind)).findings
+
+
+def test_an_unanswered_dequeue_can_have_taken_only_one_item() -> None:
+    enqueues = [asked(f"a enqueue n1 {item} {item}.5", item) for item in (1, 2, 3)]
+    unanswered, last = asked("b dequeue n1 4 5", outcome=UNKNOWN), asked("c dequeue n1 6 7", None, 3)
+    assert linearizable([*enqueues, unanswered, unanswered, last], QUEUE)
+    (finding,) = linearizable([*enqueues, unanswered, last], QUEUE).findings
+    assert finding.kind == "wrong order"
+    assert finding.sentence.endswith("the dequeues without an answer are too few to have taken it")
+
+
+@pytest.mark.parametrize(("item", "word"), [(7, "passed"), (None, "failed")])
+def test_an_item_that_left_before_its_enqueue_was_an_equal_one(item: int | None, word: str) -> None:
+    first = [asked("a enqueue n1 0 1", 7, outcome=UNKNOWN), asked("b dequeue n1 2 3", None, 7)]
+    second = [asked("c enqueue n1 4 5", 7), asked("b dequeue n1 6 7", None, item)]
+    assert linearizable([*first, *second], QUEUE).word == word
+
+
+def test_only_the_first_findings_are_printed() -> None:
+    reads = [Operation("a", "read", key, None, 4, 1, 2, OK) for key in range(12)]
+    verdict = linearizable(reads, REGISTER)
+    assert (len(verdict.findings), str(verdict).splitlines()[10:]) == (12, ["and 2 more"])

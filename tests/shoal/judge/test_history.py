@@ -75,3 +75,10 @@ def test_what_clients_print_becomes_a_history() -> None:
 def test_a_wrong_line_is_named(line: str, reason: str) -> None:
     with pytest.raises(BadLine, match=reason):
         read_history([(1.0, "c1", line)])
+
+
+@pytest.mark.parametrize(("answer", "gaps"), [('{"end": 1}', 0), ('{"end": 1, "resu', 1)])
+def test_an_unreadable_answer_stays_a_gap_when_its_number_is_used_again(answer: str, gaps: int) -> None:
+    begin = '{"begin": 1, "function": "read"}'
+    lines = [begin, answer, "{no JSON}", '{"no": "record"}', begin, '{"end": 1}']
+    assert len(read_history((at, "c1", line) for at, line in enumerate(lines)).gaps) == gaps

@@ -215,3 +215,47 @@ def test_unclosed_objects_take_linear_time():
     began = time.process_time()
     assert len(edn.decode(f"[{'#<a ' * 30_000}]")[0]) == 30_000
     assert time.process_time() - began < 2
+
+
+INVOKE = "{:process 0, :type :invoke, :f :read, %s}"
+
+
+@pytest.mark.parametrize(
+    ("model", "text", "reason"),
+    [
+        ("register", call("write", "{:a 1}"), "not an object"),
+        ("register", call("write", "1e99999999999999999999M"), "the exponent of a decimal is out of range"),
+        ("register", INVOKE % ":time 1e999", '"time" is a number of nanoseconds'),
+        ("register", '{"workload": "lin-kv"}', "this is a file of --keep"),
+        ("register", "{:type :invoke, :f :read}", 'an event needs "process"'),
+        ("register", call("read", "[1 nil]", "[1 2]") + call("write", 3), "each value is [key, value]"),
+        ("register", call("add", 1), 'this model has no "add"'),
+        ("register", INVOKE % "" + "{:process 0, :type :ok, :f :write}", 'has begun "read", not "write"'),
+        ("cas-register", call("cas", 1), "the value of cas is [old, new]"),
+        ("counter", call("add", 0.5), "the value of add is a whole number"),
+        ("set", call("read", "nil", 1), "this read returns a list"),
+        ("rw-register", call("txn", 1), "a transaction is a list of"),
+        ("rw-register", call("txn", "[[:w 1 nil]]"), "null is written to key 1"),
+        ("rw-register", call("txn", "[[:w 1 1]]", "[[:w 2 1]]"), "a transaction with other steps"),
+        ("list-append", call("txn", "[[:r 1 nil]]", "[[:r 1 2]]"), "the read of key 1 returns a list"),
+    ],
+)
+def test_an_event_that_does_not_fit_the_model_is_refused(judged, model, text, reason):
+    code, said = judged(text, model=model)
+    assert code == 2
+    assert reason in said
+
+
+def test_a_history_with_too_many_events_is_refused(judged, monkeypatch):
+    monkeypatch.setattr(jepsen, "EVENTS_MAX", 4)
+    assert judged(call("write", 1) + call("read", "nil", 1))[0] == 0
+    code, said = judged(stale(1, 2))
+    assert (code, "at most 4 events" in said) == (2, True)
+
+
+def test_an_export_keeps_the_phase_and_the_server():
+    read = Operation("a", "read", "", None, 1, 1, 2, Outcome.OK, "n2", "final")
+    text = "\n".join(jepsen.lines([read], note={}))
+    assert jepsen.parse(text, "file", {"read": "any"}) == [read]
+    with pytest.raises(jepsen.BadHistory, match='"phase" is one of'):
+        jepsen.parse(text.replace("final", "last"), "file", {"read": "any"})
