@@ -43,6 +43,8 @@ class SerialDatabaseModel(Model):
     def __init__(self, operations: Sequence[Operation]) -> None:
         by_end = sorted(operations, key=lambda transaction: transaction.end)
         self._last_reads = {key: transaction.end for transaction, key, _ in _committed_reads(by_end)}
+        self._has_lists = all(kind != "w" for operation in operations for kind, _, _ in operation.argument)
+        """A register can hold a list, too. But that is one value, and differs from nothing if it is empty."""
 
     def step(self, state: Any, operation: Operation) -> Hashable:
         """Apply a transaction. Return the new state, or IMPOSSIBLE if its reads do not match ``state``."""
@@ -53,7 +55,7 @@ class SerialDatabaseModel(Model):
                 pairs[key] = value
             elif kind == "append":
                 pairs[key] = (*pairs.get(key, ()), value)
-            elif is_answered and (None if value == () else value) != pairs.get(key):
+            elif is_answered and (None if self._has_lists and value == () else value) != pairs.get(key):
                 return IMPOSSIBLE
         last_reads = self._last_reads
         return frozenset(
@@ -68,7 +70,7 @@ class SerialDatabaseModel(Model):
         seen = {
             (key, value)
             for _, key, read in _committed_reads(answered)
-            for value in (read if isinstance(read, tuple) else (read,))
+            for value in (read if self._has_lists and isinstance(read, tuple) else (read,))
         }
         return [
             transaction
