@@ -1,6 +1,7 @@
 """A client that never pauses has equal times, or nearly equal ones. The order of its lines still counts."""
 
 import json
+from functools import partial
 
 import pytest
 
@@ -68,3 +69,9 @@ def test_an_answer_behind_other_text_is_not_taken_for_none():
     )
     *lines, (at, who, end) = client(*register(2))
     assert linearizable(read_history([*lines, (at, who, f"I print {end}"), (at, who, end)]), Register())
+
+
+def test_a_history_that_is_too_long_is_no_pass(monkeypatch):
+    monkeypatch.setattr("shoal.scenario.checks.rules.read_history", partial(read_history, operations_max=3))
+    assert live(*client(*register(2))) == "passed"
+    assert live(*client(*register(2), ("read", None, 2))) == "undecided"

@@ -176,6 +176,9 @@ COMEBACKS = {
     },
 }
 MESSAGES = {
+    "`restart: on-failure` has not started it": {
+        "a policy that fails": exited(web(stopped(), restart="on-failure"), kill("web"))
+    },
     "all the time, and is healthy": {"healthy": running(HEALTHY)},
     "watched for 45 s": {"restarted": running(web(stopped(), up=55))},
     "did not come back: it exited": {"one crash": exited(web(end()))},

@@ -124,6 +124,7 @@ run_web = partial(step, "run", name="web", container=None)
 STEPS = {
     "web down 10-inf": {
         "stopped, then removed": [STOP, on_web("remove")],
+        "stopped, and another container is run": [STOP, run_web(name="other")],
         "another is started": [STOP, step("start", container="db")],
         "a refused run": [on_web("remove"), run_web(fails="no")],
         "connected while stopped": [STOP, on_web("connect", network="app")],
@@ -176,7 +177,7 @@ SIGNALS = {
     ],
     (9,): ["kill -9 1", "a && kill -s KILL 1", "if a; then kill -SIGKILL 1", "pkill --signal=9 a"],
     (6, 11): ["while a; do kill -ABRT 1\nkill -11 2"],
-    (): ["kill -0 1", "kill -HUP 1", "kill -USR1 1", "echo kill 1", "killer 1"],
+    (): ["kill -0 1", "kill -HUP 1", "kill -USR1 1", "kill -l", "echo kill 1", "killer 1"],
 }
 expect = partial(step, "expect", service="web")
 EXPECTATIONS = {

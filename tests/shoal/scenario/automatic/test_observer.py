@@ -1,6 +1,7 @@
 """What the observer passes on to the checks, and which outcomes it keeps."""
 
 import math
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -269,3 +270,28 @@ def test_what_the_requests_of_a_script_suspend(given, expected):
         tracker.record_api_request("POST", f"/v1.44/{path}", {"Container": "web"})
         subject.testbed.at += 1
     assert [(one.container, one.suspends, one.undone_at) for one in subject.script.requests] == [expected]
+
+
+FINISHED_JOB = MainProcessSummary("job", "", "", exits=(end(95, code=0),))
+
+
+@cases(
+    {
+        True: {
+            "nothing has happened": (output(up=0), []),
+            "a fault has ended before": (output(up=0), [killing()]),
+            "a program was restarted before": (output(end(), up=55), []),
+            "a job has finished": (ContainerOutput(programs=(FINISHED_JOB,)), []),
+        },
+        False: {
+            "a fault has ended since": (output(up=0), [replace(killing(), ended=95)]),
+            "a program was restarted since": (output(end(95), up=96), []),
+            "a program is still down": (output(end()), []),
+        },
+    }
+)
+def test_replicas_can_be_blamed_for_staying_apart_only_in_an_intact_system(given, expected):
+    record, faults = given
+    subject = observer(faults=faults)
+    subject.testbed.read_container_output = returns(record)
+    assert subject.testbed.run(subject._is_intact(since=90)) == expected

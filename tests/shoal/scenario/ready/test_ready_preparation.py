@@ -9,16 +9,17 @@ import tarfile
 import time
 from dataclasses import astuple, dataclass, field
 from types import SimpleNamespace
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import msgspec
 import pytest
 
 from shoal.guest.messages import KernelStatus, Played
 from shoal.guest.outcome import result_of
+from shoal.machine.timeouts import LoadAdjustedClock
 from shoal.masking.known import known_secrets
 from shoal.scenario.ready import connection, preparation
-from shoal.scenario.ready.session import AccessDenied, NotPrimary
+from shoal.scenario.ready.session import AccessDenied, LoginUnusable, NotPrimary
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.worlds.testbed import StepFailed
@@ -35,6 +36,10 @@ class Server:
     is_primary: bool = True
     misses: str = ""
     refusals: int = 0
+    errors: list[Exception] = field(default_factory=list)
+    """What the next attempts to create a store raise."""
+    delay: int = 0
+    """How often it does not yet see a store that exists."""
 
 
 @dataclass
@@ -61,9 +66,11 @@ class Cluster:
             return SimpleNamespace(code=200, text=json.dumps({"Config": config}))
         member, archive = tarfile.TarInfo("pw"), io.BytesIO()
         member.size = len(IN_FILE) + 1
+        if path.endswith("=/folder/pw"):
+            member.type = tarfile.DIRTYPE
         with tarfile.open(fileobj=archive, mode="w") as packed:
             packed.addfile(member, io.BytesIO(f"{IN_FILE}\n".encode()))
-        return SimpleNamespace(code=200 if path.endswith("=/pw") else 404, text=archive.getvalue().decode())
+        return SimpleNamespace(code=200 if path.endswith("/pw") else 404, text=archive.getvalue().decode())
 
     def connect(self, spec, name, login, *_):
         server = self.containers[name]
@@ -74,10 +81,14 @@ class Cluster:
                 raise ConnectionRefusedError
             if server.accepts not in (None, (login.user, login.password)):
                 raise AccessDenied
-            return (login.database, store) in self.stores and store != server.misses
+            exists = (login.database, store) in self.stores and store != server.misses
+            server.delay -= exists
+            return exists and server.delay < 0
 
         def create_store(store):
             has_store(store)
+            if server.errors:
+                raise server.errors.pop(0)
             if not server.is_primary:
                 raise NotPrimary
             for other in self.containers.values():
@@ -180,3 +191,50 @@ def test_the_host_masks_a_password_that_its_guest_has_found(cluster):
     received = msgspec.msgpack.decode(msgspec.msgpack.encode(played), type=Played)
     result_of(received, (), Mock(date=0, is_fast=True))
     assert known_secrets.mask_text(IN_FILE) == "<secret:n0/requirepass>"
+
+
+def test_a_password_is_read_from_the_file_that_a_variable_names(cluster):
+    assert cluster.logins("mysql", Server("MYSQL_ROOT_PASSWORD_FILE=/pw")) == [("root", IN_FILE, "")]
+    assert cluster.logins("mysql", Server("MYSQL_ROOT_PASSWORD_FILE=/folder/pw")) == [("root", "", "")]
+
+
+def test_a_long_election_does_not_count_as_a_rejection(cluster, monkeypatch):
+    server = Server(errors=[NotPrimary()] * 9 + [AccessDenied()])
+    monkeypatch.setattr(LoadAdjustedClock, "now", lambda _: -len(server.errors))  # a second for each attempt
+    monkeypatch.setattr(preparation, "START_S", 60.0)
+    monkeypatch.setattr(preparation, "DENIED_S", 5.0)
+    assert cluster.prepare("mysql", server).name == "shoal_set_1"
+
+
+def test_a_store_that_arrives_late_is_kept(cluster, monkeypatch):
+    monkeypatch.setattr(preparation, "ARRIVAL_S", 60.0)
+    assert cluster.prepare("mysql", Server(), Server(delay=2)).name == "shoal_set_1"
+
+
+@pytest.mark.parametrize(
+    ("server", "said", "is_unknown"),
+    [
+        (Server(refusals=1), "mysql is not ready after 0 s", False),
+        (Server(errors=[preparation.Unsupported("too old")]), "too old", True),
+        (Server(errors=[LoginUnusable("no such database")]), "or its `database`", True),
+    ],
+)
+def test_only_a_server_that_never_serves_fails_the_run(cluster, monkeypatch, server, said, is_unknown):
+    monkeypatch.setattr(preparation, "START_S", 0.0)
+    with pytest.raises(StepFailed, match=said) as raised:
+        cluster.prepare("mysql", server)
+    assert raised.value.facts.is_unknown == is_unknown
+
+
+def test_settings_that_cannot_be_read_make_the_run_undecided(cluster):
+    cluster.send_container_request = AsyncMock(return_value=SimpleNamespace(code=500, text="{}"))
+    with pytest.raises(StepFailed, match="the settings of n0 cannot be read") as raised:
+        cluster.prepare("mysql", Server())
+    assert raised.value.facts.is_unknown
+
+
+def test_each_workload_takes_the_store_that_was_prepared_for_it(cluster):
+    other, own = cluster.prepare("redis", Server()), cluster.prepare("mysql", Server())
+    cluster.unused_stores = [other, own]
+    assert cluster.prepare("mysql", Server()) is own
+    assert cluster.unused_stores == [other]
