@@ -76,6 +76,8 @@ class FastPathAllowlist:
     """By segment: the nodes with which its ports may exchange frames."""
     lossy: Mapping[tuple[str, str], LinkLossRates] = field(default_factory=dict)
     """The losses by segment and peer node. These peers are allowed only if the kernel applies the losses."""
+    isolated: Mapping[str, tuple[str, bytes]] = field(default_factory=dict)
+    """Like ``ports``, for those that reach only routers, as on docker_gwbridge."""
     has_host_nat: bool = False
     """Whether the kernel may apply the host's NAT."""
 
@@ -220,16 +222,18 @@ class FastPathPolicy:
         """Return the ports and peers that may use the fast path now."""
         if self._board.observers.need_all:
             return NONE
-        ports, nodes, lossy, disturbed = {}, {}, {}, self._of_containers.ports_subject_to_faults()
+        ports: dict[str, tuple[str, bytes]] = {}
+        isolated: dict[str, tuple[str, bytes]] = {}
+        nodes, lossy, disturbed = {}, {}, self._of_containers.ports_subject_to_faults()
         for segment in self._board.segments.values():
             if segment.vtep is not None and segment.vtep.flood:
                 continue  # the hosts' LAN: only NAT crosses it, because its switches must learn addresses
             name = self._cluster_wide_segment_name(segment)
             for port in segment.bridge.ports.values():
                 has_parent = port.macvlan is not None or port.ipvlan is not None
-                is_special = has_parent or port.isolated or port.detour is not None
+                is_special = has_parent or port.detour is not None
                 if port.up and not is_special and port.name not in disturbed:
-                    ports[port.name] = name, port.mac
+                    (isolated if port.isolated else ports)[port.name] = name, port.mac
             fault_free = [self.address]
             if segment.vtep is not None and self.allows_tunnels:
                 for peer in segment.vtep.peers:
@@ -247,7 +251,7 @@ class FastPathPolicy:
         if uplink.segment is not None and not self.host.link.disturbs_real_machine():
             name, _ = self._locate_mac(lan, uplink.mac)
             ports[uplink.name], nodes[name] = (name, uplink.mac), ()
-        return FastPathAllowlist(ports, nodes, lossy, has_host_nat=True)
+        return FastPathAllowlist(ports, nodes, lossy, isolated, has_host_nat=True)
 
     def _has_fault_on_ports(self) -> bool:
         in_force = self._faults.list_active_faults(self._clock.now())

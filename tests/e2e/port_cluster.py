@@ -43,6 +43,10 @@ class PortCluster:
         for kind, words in starts.items():
             published = "-p", f"{self.ports[kind]}:7000", "-p", f"{self.ports[kind]}:7000/udp"
             self.docker("node-1", *words, *published, "python", "python", *PROBE, "serve")
+        self.docker("node-1", "network", "create", "-d", "overlay", "--attachable", "app")
+        self.docker(
+            "node-3", "run", "-d", "--name", "on-overlay", "--network", "app", "python", "sleep", "10000"
+        )
         self.docker("node-3", "run", "-d", "--name", "client", "python", "sleep", "10000")
         wait_until(lambda: len({self.ask_name("service") for _ in range(tasks)} - {""}) == tasks)
         wait_until(lambda: self.ask_name("container"))

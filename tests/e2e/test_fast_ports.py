@@ -146,10 +146,12 @@ def test_a_connection_goes_on_and_closes_after_the_kernel_has_forgotten_it(up, k
         assert closing.recv(9) == b""
 
 
-@pytest.mark.parametrize("kind", KINDS)
-def test_the_kernel_carries_another_host_s_connection_though_both_containers_have_one_address(up, kind):
+@pytest.mark.parametrize(("client", "kind"), [("client", "container"), ("on-overlay", "service")])
+def test_the_kernel_carries_another_host_s_connection(up, client, kind):
+    """The first client has the same address as its server. The second leaves by an isolated port."""
+
     def chat():
-        up.docker("node-3", "exec", "client", "python", "-c", CHAT, up.lan_address, str(up.ports[kind]))
+        up.docker("node-3", "exec", client, "python", "-c", CHAT, up.lan_address, str(up.ports[kind]))
 
     wait_until(lambda: is_in_kernel(up, chat, 30_000))
 

@@ -160,7 +160,7 @@ class FastPathClient:
     def __post_init__(self) -> None:
         """Start to read the fast path's responses and counters. This needs a running event loop."""
         self._statements = ForwardingRequestBuilder(
-            self._fast_path_policy, self._wires, self._fast_path.number
+            self._fast_path_policy, self._wires, self._fast_path.number, not self._fast_path.limit
         )
         self._permitted = self._applied = NONE
         """The permission in the last statement sent, and the permission in the last statement answered."""

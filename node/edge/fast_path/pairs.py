@@ -23,7 +23,7 @@ Pairs: TypeAlias = Mapping[tuple[int, str], int]
 """Maps (source interface, destination MAC address) to the interface that receives the frames."""
 
 
-class Port(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class Port(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """A container's switchboard port, identified by its Ethernet segment and its MAC address.
 
     A segment has the same name on all nodes that share it.
@@ -31,6 +31,8 @@ class Port(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     segment: str
     mac: Mac
+    is_isolated: bool = False
+    """Whether it may only be an end of translated connections. The greeting must say ``has_translations``."""
 
 
 class RequestedForwardingEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -162,12 +164,13 @@ def permitted_lossless_entries(statements: Mapping[str, ForwardingRequest]) -> P
     for node, statement in statements.items():
         for wanted in statement.wanted:
             port = statement.ports.get(wanted.interface)
-            if port is None or len(pairs) >= PAIRS_MAX:
+            if port is None or port.is_isolated or len(pairs) >= PAIRS_MAX:
                 continue
             other, interface = places.get((port.segment, wanted.mac), ("", 0))
             if (
                 other == wanted.node
                 and interface != wanted.interface
+                and not statements[other].ports[interface].is_isolated
                 and permits_lossless_forwarding(statement, port.segment, other)
                 and permits_lossless_forwarding(statements[other], port.segment, node)
             ):

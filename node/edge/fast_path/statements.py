@@ -49,6 +49,7 @@ class ForwardingRequestBuilder:
     _policy: FastPathPolicy
     _wires: VethFrameRelay
     _node: int
+    _has_translations: bool
     _idle_times_asked = -math.inf
     _flows_asked_for = 0
     """The sequence number of the fault for which the last statement has asked for flows."""
@@ -71,8 +72,12 @@ class ForwardingRequestBuilder:
         destination to which these ports have sent frames.
         """
         ends, destinations = self._wires.ends, self._wires.destinations
+        isolated = permission.isolated if self._has_translations else {}
+        allowed = {**permission.ports, **isolated}
         ports = {
-            index: permission.ports[end.port] for index, end in ends.items() if end.port in permission.ports
+            index: Port(allowed[end.port][0], allowed[end.port][1].hex(":"), end.port in isolated)
+            for index, end in ends.items()
+            if end.port in allowed
         }
         if len(destinations) > DESTINATIONS_MAX:
             destinations.clear()
@@ -89,8 +94,8 @@ class ForwardingRequestBuilder:
         self._flows_asked_for = self._policy.connection_tracker.newest_fault
         return ForwardingRequest(
             number=number,
-            ports={interface: Port(segment, mac.hex(":")) for interface, (segment, mac) in ports.items()},
-            nodes={segment: permission.nodes[segment] for segment, _ in ports.values()},
+            ports=ports,
+            nodes={port.segment: permission.nodes[port.segment] for port in ports.values()},
             wanted=tuple(wanted),
             asks_flows=not self._policy.connection_tracker.are_fast_path_flows_imported,
         )

@@ -70,3 +70,9 @@ def test_frames_go_only_where_the_switchboard_would_send_them() -> None:
         SAID[ONE], nodes={"app": (TWO, THREE)}, wanted=(RequestedForwardingEntry(PORT[ONE], MAC[TWO], THREE),)
     )
     assert (PORT[ONE], MAC[TWO]) not in permitted_lossless_entries({ONE: mistaken, TWO: SAID[TWO]})
+
+
+@pytest.mark.parametrize("node", [ONE, TWO])
+def test_an_isolated_port_is_in_no_pair(node: str) -> None:
+    ports = {interface: replace(port, is_isolated=True) for interface, port in SAID[node].ports.items()}
+    assert permitted_lossless_entries(SAID | {node: replace(SAID[node], ports=ports)}) == {}
