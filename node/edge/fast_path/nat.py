@@ -70,6 +70,7 @@ _SETTINGS = {
     "netfilter/nf_conntrack_tcp_timeout_time_wait": 10,
     **{f"ipv4/conf/{which}/{name}": 0 for which in ("all", "default") for name in ("rp_filter", "proxy_arp")},
     **{f"ipv4/conf/{which}/send_redirects": 0 for which in ("all", "default")},
+    "ipv4/conf/all/accept_local": 1,  # this saves a route lookup for the source of each packet
     "ipv4/ip_forward": 1,
 }
 

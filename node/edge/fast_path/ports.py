@@ -35,11 +35,7 @@ add map {TABLE} opened {{ type iface_index . inet_service . inet_service : mark;
 flags dynamic, timeout; size {RECORDS_MAX}; timeout {_DEFAULT_TIMEOUT_S}s; }}
 """
 """A value of `opened` is the server's address as a number."""
-_PLAIN = "ip hdrlength 5 ip frag-off & 0x3fff == 0 ip ttl > 1"
-FIND_PORT = (
-    f"{_PLAIN} iif . ip daddr . tcp dport vmap @ports",
-    f"{_PLAIN} iif . ip saddr . tcp sport . ip daddr vmap @servers",
-)
+FIND_PORT = ("iif . ip daddr . tcp dport vmap @ports", "iif . ip saddr . tcp sport . ip daddr vmap @servers")
 _RECORD = "iif . tcp sport . tcp dport"
 _TO_NAT = "meta pkttype set host accept"
 

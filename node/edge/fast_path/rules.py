@@ -64,12 +64,15 @@ _TO_NAT = (
     f"update @used {{ {_ENDS_OF_FRAME} }}",  # a rule of its own, because it fails if the set is full
     # A marked frame passes the packet sockets by (keeper/interfaces.py), and enters the IP stack.
     f"meta mark set iif . {_ENDS_OF_FRAME} map @marks meta pkttype set host",
+    "accept",  # without this, the frame would go on to the map `lossy`
+)
+_FIND_TRANSLATION = (
+    # Hosts and balancers must see the flags that change a connection's state.
+    f"tcp flags & (fin | syn | rst | ack) == ack iif . {_ENDS_OF_FRAME} vmap @connections",
+    *FIND_PORT,
 )
 _FIND_WAY = (
-    # The balancer must see the flags that change a connection's state.
-    "ip hdrlength 5 ip frag-off & 0x3fff == 0 ip ttl > 1 tcp flags & (fin | syn | rst | ack) == ack "
-    f"iif . {_ENDS_OF_FRAME} vmap @connections",
-    *FIND_PORT,
+    "ip hdrlength 5 ip frag-off & 0x3fff == 0 ip ttl > 1 jump translate",
     "iif . ether daddr vmap @lossy",
 )
 _COUNTER = re.compile(r"counter (matched|hits)(\d+) \{\s*packets (\d+)")
@@ -117,6 +120,8 @@ class ForwardingRuleManager:
                 [
                     _SETS,
                     PORT_SETS,
+                    f"add chain {_TABLE} translate",
+                    *(f"add rule {_TABLE} translate {rule}" for rule in _FIND_TRANSLATION),
                     *_ingress_hook_commands(loopback, _FIND_WAY),
                     *_loss_counter_commands(0),
                     *_add_chain_commands(0, trial),

@@ -31,6 +31,10 @@ PIPE_BYTES, PIPES_MAX = 1 << 20, 16
 """An ordinary user may have 64 MiB in pipes (pipe(7)). Without a pipe, data is copied."""
 LAST_READS_MAX = 64
 """Reads from a server whose port closes. The limit ends a server that goes on sending."""
+SPIN_S = 0.0001
+"""An answer usually comes within this time, and to wake a sleeping core takes tens of microseconds."""
+CROWDED_S, CROWDED_PAUSE_S = 0.002, 1.0
+"""If other work has kept the core for so long, polling pauses: a sleeping process gets its turn sooner."""
 RETRY_S = 1.0
 """Pause before the next accept(2) when file descriptors or memory have run out."""
 
@@ -95,12 +99,13 @@ class Relay:
         self._ends: dict[int, _End] = {}
         self._free_pipes: list[Pipe] = []
         self._pipes = 0
+        self._spins_from = 0.0
 
     def serve(self) -> None:
         """Relay connections until the node closes the control socket."""
         poll, ends = self._poll.poll, self._ends
         while True:
-            for fd, events in poll(RETRY_S if self._paused else -1):
+            for fd, events in poll(0) or self._wait_for_events():
                 end = ends.get(fd)
                 if end is None:
                     if fd in self._listeners:
@@ -119,6 +124,18 @@ class Relay:
                     self._close(end, resets=True)
             if self._paused and time.monotonic() >= self._resume_at:
                 self._resume_accepting()
+
+    def _wait_for_events(self) -> list[tuple[int, int]]:
+        """Poll for a moment, and then sleep until a socket is ready."""
+        began = now = time.monotonic()
+        while self._spins_from <= now < began + SPIN_S:
+            os.sched_yield()  # a client or a server on this core goes first
+            now = time.monotonic()
+            if now - began > CROWDED_S:
+                self._spins_from = now + CROWDED_PAUSE_S
+            if ready := self._poll.poll(0):
+                return ready
+        return self._poll.poll(RETRY_S if self._paused else -1)
 
     # -- ports ------------------------------------------------------------------------------------
 
