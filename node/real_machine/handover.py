@@ -8,7 +8,8 @@ switchboard, because of a fault, a capture or a pause, the record is read and bo
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Iterator
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from typing import NamedTuple
 
 from ..chaos.translations import Translation
@@ -77,12 +78,32 @@ class ConnectionHandover:
         if self.read_record is None:
             return
         self._offered = {opened: None for opened in self._offered if opened.is_open}
-        for opened in self._ports.by_number.values():
+        for opened in self._list_candidates():
             has_room = opened in self._offered or len(self._offered) < OFFERED_MAX
-            is_wanted = opened.is_used and opened.protocol == PROTOCOL_TCP and has_room
-            if is_wanted and (translations := self._translations_of(opened)):
+            if has_room and (translations := self._translations_of(opened)):
                 self._offered[opened] = None
                 yield translations
+
+    def _list_candidates(self) -> list[MachinePort]:
+        """Return the used TCP ports that share their servers with no other port, whether used or not.
+
+        Connections to two ports can have the same source port. A shared server could not tell them apart, and
+        NAT cannot avoid the source port of a connection that only the kernel knows.
+        """
+        ports = [opened for opened in self._ports.by_number.values() if opened.protocol == PROTOCOL_TCP]
+        if not any(opened.is_used for opened in ports):
+            return []
+        servers = {opened: self._identify_servers(opened) for opened in ports}
+        uses = Counter(servers.values())
+        return [opened for opened in ports if opened.is_used and uses[servers[opened]] == 1]
+
+    def _identify_servers(self, opened: MachinePort) -> Hashable:
+        """Return a value that is equal for ports that lead to the same port of a container or service."""
+        serving = self._ports.nat_target(opened)
+        if serving is None or not opened.port.service or (sandbox := self._balancer_at(serving)) is None:
+            return serving
+        _, task_port = sandbox.balancer.published[PROTOCOL_TCP, serving[1]]
+        return opened.port.service, task_port
 
     def _translations_of(self, opened: MachinePort) -> list[Translation]:
         serving = self._ports.nat_target(opened)
