@@ -28,10 +28,10 @@ from .ports import MachinePort, MachinePortTable
 FLOWS_MAX = 65_536
 """More than the NAT table holds. A full table forgets the flow that has been idle longest."""
 FRAGMENTED_MAX = 256
-SILENCE_S = 1.0
+SILENCE_S = 0.1
 """After so long a silence, the fast path may have opened another connection with the same ports.
 
-A kernel goes through its other source ports first, which takes longer even at the highest rate.
+Linux comes back to a source port after about 2,500 connections, which take longer even at the highest rate.
 """
 _HEADERS_BYTES = 160
 """Enough for the ports of the packet that an ICMP error quotes."""
