@@ -87,6 +87,11 @@ class ComebackCheck:
         return self._judge_failures() if self._failures else self._judge_restart()
 
     @property
+    def ends_at_once(self) -> bool:
+        """Whether the program has exited by itself, and then again right after its restart."""
+        return len(self._failures) > 1 and self._failures[-1].ran_s < AT_ONCE_LIVE_S
+
+    @property
     def _claim(self) -> Claim:
         return Claim(COMES_BACK, self.program.name)
 
@@ -140,7 +145,7 @@ class ComebackCheck:
         facts, program, first = self.facts, self.program, self.program.exits[0]
         finished = self._claim.held(f"it finished with exit code 0 at {last.at:z.1f} s")
         explanation = excuses.explanation_of_exit(facts, program, last)
-        if program.is_steady and self.state.is_final:
+        if program.is_steady and (self.state.is_final or self.ends_at_once):
             return None
         if not program.is_server or (explanation is not None and explanation.is_permanent):
             return finished

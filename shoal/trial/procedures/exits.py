@@ -10,9 +10,11 @@ from shoal.scenario.automatic.facts import Facts
 from shoal.scenario.automatic.probes import RecoveryProber
 from shoal.scenario.automatic.programs import Program
 from shoal.trial.judge.programs import ailing_containers, facts_with_baseline, own_exits
-from shoal.trial.procedures.late_jobs import may_be_job, sort_into_jobs_and_daemons
+from shoal.trial.procedures.late_jobs import is_used_by_tests, may_be_job, sort_into_jobs_and_daemons
 from shoal.trial.procedures.trial import CopyReplaced, Trial
 from shoal.trial.records import ProgramsSeen
+
+REPLACED_FOR_CONTROL = "Shoal has started the project anew, to tell a job from a daemon"
 
 
 async def services_that_exited(trial: Trial) -> set[str]:
@@ -53,11 +55,24 @@ async def restart_stopped_programs(trial: Trial, spared: Collection[str] = ()) -
     if unclear := [check.program for check in checks if may_be_job(trial, check.program)]:
         await sort_into_jobs_and_daemons(trial, unclear)
         trial.note(dataclasses.replace(seen, jobs=trial.shared.jobs))
-        raise CopyReplaced("Shoal has started the project anew, to tell a job from a daemon")
+        raise CopyReplaced(REPLACED_FOR_CONTROL)
     await copy.wait_until_listening(set(trial.experiment.services) - set(map(copy.service_of, down)))
     await trial.restart(names)
     trial.note(seen)
     return names
+
+
+async def rule_out_repeated_jobs(trial: Trial, ailing: Collection[str]) -> None:
+    """Make the control for programs that keep exiting with code 0 at once, and then raise CopyReplaced.
+
+    A job whose restart policy repeats it does that too, when it has no work left.
+    """
+    checks = await _new_prober(trial, 0.0).inspect_programs(lambda program: program.name in ailing)
+    looping = [check.program for check in checks if check.ends_at_once and not check.state.is_final]
+    unclear = [one for one in looping if may_be_job(trial, one) and not is_used_by_tests(trial, one.name)]
+    if unclear:
+        await sort_into_jobs_and_daemons(trial, unclear)
+        raise CopyReplaced(REPLACED_FOR_CONTROL)
 
 
 def _new_prober(trial: Trial, settle_s: float) -> RecoveryProber:

@@ -39,12 +39,12 @@ async def sort_into_jobs_and_daemons(trial: Trial, programs: Sequence[Program]) 
     deadline = stage.now() + limit_s
     while stage.now() < deadline and not exit_codes.keys() >= needed_s.keys():
         await stage.sleep(1.0)
-        exit_codes = await stage.exit_codes()
+        exit_codes |= await stage.exit_codes(with_restarting=True)
     for name, duration_s in needed_s.items():
         is_cut_short = name not in exit_codes and (duration_s is None or duration_s > limit_s)
         if exit_codes.get(name) == 0:
             shared.late_jobs.add(name)
-        elif is_cut_short and not _is_used_by_tests(trial, name):
+        elif is_cut_short and not is_used_by_tests(trial, name):
             shared.late_jobs.add(name)
             trial.note(UnclearExit(copy.service_of(name), limit_s))
         else:
@@ -62,12 +62,12 @@ def _time_to_finish_s(program: Program) -> float | None:
 def _limit_s(trial: Trial, program: Program) -> float:
     options, duration_s = trial.options, _time_to_finish_s(program)
     longest_s = options.budget_s - trial.shared.recorder.elapsed_s
-    if duration_s is None or _is_used_by_tests(trial, program.name):
+    if duration_s is None or is_used_by_tests(trial, program.name):
         longest_s = min(longest_s, WATCHED_OUTAGES * options.outage_s)
     return max(0.0, min(longest_s, duration_s or longest_s))
 
 
-def _is_used_by_tests(trial: Trial, container: str) -> bool:
+def is_used_by_tests(trial: Trial, container: str) -> bool:
     """Return whether a program serves calls or takes jobs in each run of the tests, so it must not end."""
     service = trial.copy.service_of(container)
     is_server = any(link.callee == service for link, _ in trial.usual.regular)

@@ -15,7 +15,12 @@ from shoal.trial.plan.choice import running_services
 from shoal.trial.plan.experiment import Method
 from shoal.trial.plan.schedule import SIMPLE_CAUSES
 from shoal.trial.procedures.diagnosis import RECENT_RUNS, diagnose, keep_passing
-from shoal.trial.procedures.exits import restart_stopped_programs, services_that_exited, watch_programs
+from shoal.trial.procedures.exits import (
+    restart_stopped_programs,
+    rule_out_repeated_jobs,
+    services_that_exited,
+    watch_programs,
+)
 from shoal.trial.procedures.known_causes import known_damage, restart_known_culprits
 from shoal.trial.procedures.leftovers import is_known_leftover
 from shoal.trial.procedures.trial import HANG_S, Trial
@@ -65,6 +70,8 @@ async def recover(trial: Trial, first: UserTestsResult | None = None) -> bool:
             helped += restarted
             trial.healed = stage.now()
         elif is_last_chance:
+            if has_passed:
+                await rule_out_repeated_jobs(trial, ailing)
             await diagnose(trial, after, ailing)
             return False
         # A pool can heal by being used, so the time in which the tests could not run does not count.

@@ -256,7 +256,11 @@ class Stage:
             for name, shown in (await self.inspect_containers()).items()
         }
 
-    async def exit_codes(self) -> dict[str, int]:
-        """Return the exit code of each container that has ended, and that no restart policy will start."""
+    async def exit_codes(self, *, with_restarting: bool = False) -> dict[str, int]:
+        """Return the exit code of each container that has ended, and that no restart policy will start.
+
+        ``with_restarting`` adds those that wait for their restart.
+        """
+        ended = ("exited", "restarting") if with_restarting else ("exited",)
         states = {name: shown["State"] for name, shown in (await self.inspect_containers()).items()}
-        return {name: state["ExitCode"] for name, state in states.items() if state["Status"] == "exited"}
+        return {name: state["ExitCode"] for name, state in states.items() if state["Status"] in ended}

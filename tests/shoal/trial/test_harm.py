@@ -201,6 +201,26 @@ def test_a_daemon_that_exits_with_code_0_is_no_job(daemon, found):
     assert set(found) <= set(exact_ids_of(Project((("daemon", daemon),)).tried("db: kill")))
 
 
+@pytest.mark.parametrize("code", [0, pytest.param(1, marks=pytest.mark.long)])
+def test_a_daemon_that_ends_at_once_after_each_restart_does_not_pass(code):
+    result = Project((("daemon", Daemon(code, 0, "always")),)).tried("db: kill")
+    assert (result.verdict.word, [seen.id for seen in result.unexplained]) == (
+        "undecided",
+        ["unexplained:mailer@exit-0"],
+    )
+
+
+def test_a_job_that_its_restart_policy_repeats_may_run_out_of_work():
+    async def catch_up(process, volume):
+        if not volume.get("is done"):
+            await asyncio.sleep(14)
+            volume["is done"] = True
+        return 0
+
+    result = notes(Web.service(), others={"report": Service(catch_up, "always")}).tried("db: *")
+    assert result.verdict.word == "passed"
+
+
 @pytest.mark.parametrize("duration_s", [12, 40])
 def test_a_job_of_any_duration_may_finish(duration_s):
     result = Project((("batch", Batch(duration_s, 0)),)).tried("*hold*", "*lose*", "db: *")
