@@ -80,10 +80,10 @@ CELERY = Project(
         OtherBug(
             "worker",
             "unexplained",
-            "it pops a job, and loses it if the transaction that notes the job fails: celery/celery#1392",
+            "it pops a job, and loses it with the reply or the transaction that notes it: celery/celery#1392",
             tuple(
                 f"unexplained:worker:redis:{call}@background:missing-write"
-                for call in ("ZADD", "HSET", "EXEC")
+                for call in ("BRPOP", "ZADD", "HSET", "EXEC")
             ),
         ),
     ),
