@@ -108,6 +108,8 @@ from .services.manager_events import ManagerEventEmitter
 from .services.service_logs import ServiceLogMerger
 from .services.services import Services
 from .services.task_list import Tasks
+from .sites.links import NodeParts
+from .sites.placement import SitePlacement
 from .stack.balancing_sandbox import LoadBalancerSandbox
 from .stack.sandbox import Sandbox
 from .state.engine_events import EngineEventBus
@@ -133,6 +135,7 @@ class Agent:
         self.clock = FaultyClock(deps.clock, self.faults)
         self.telemetry = FaultyTelemetry(deps.telemetry, self.faults, deps.clock)
         self.counters = Counters()
+        self.site = _place_in_site(self)
         self.ineffective_changes: list[str] = []
         self.answers = False
         """Whether the node's Engine API has been built yet."""
@@ -151,14 +154,16 @@ class Agent:
         self.store_times, self.call_times = LatencyRecorder(deps.clock), LatencyRecorder(deps.clock)
         self.own = StoreCache("node's own", wrap.own(deps.own), clock, self.rng)
         self.swarm_store = OptionalStore()
-        store = TimedStore(FaultyStore(self.swarm_store, self.faults, deps.clock), self.store_times)
+        distant = self.site.wrap_store(self.swarm_store)
+        store = TimedStore(FaultyStore(distant, self.faults, deps.clock), self.store_times)
         self.swarm_cache = StoreCache("swarm's", wrap.swarm(store), clock, self.rng, wrap.fold)
         self.swarm_cache.is_present = deps.store is not None
         self.address_book = SwarmNameLookup(self.swarm_cache, self.config)
         self.caches = {"local": self.own, "swarm": self.swarm_cache}
         self.unreadable = UnreadableRecordReporter(self.caches, self.telemetry)
+        name_of = self.address_book.node_at_control_address
         calls = FaultyControlChannel(
-            deps.control, self.faults, deps.clock, self.address_book.node_at_control_address
+            self.site.wrap_control(deps.control, name_of), self.faults, deps.clock, name_of
         )
         self.calls = wrap.control(TimedControlRpcTransport(calls, self.call_times))
         self.peers = PeerReachability(
@@ -173,7 +178,7 @@ class Agent:
         config, deps, counters = self.config, self.deps, self.counters
         encryption = Encryption(config.underlay_address, deps.key_rng)
         self.underlay = FaultyUnderlay(
-            deps.underlay,
+            self.site.wrap_underlay(deps.underlay, self.address_book.node_at_underlay_address),
             self.faults,
             deps.clock,
             self.address_book,
@@ -282,7 +287,8 @@ class Agent:
         self.simulated.clock_of = clock.clock_for_container
         is_live = deps.new_runtime is not None
         self.machine.host.stack.tcp.sends_super_frames = self.simulated.sends_super_frames = is_live
-        uplink = LanUplink(self.config, self.machine, FaultyLanLink(self.faults, deps.clock, self.counters))
+        lan_link = FaultyLanLink(self.faults, deps.clock, self.counters)
+        uplink = LanUplink(self.config, self.machine, lan_link, self.site.build_machine_link())
         self.outside = _build_port_publisher(self, uplink)
         runtimes = Runtimes(*_create_real_program_runtimes(self), self.simulated)
         self.instances = instances = ContainerInstanceRegistry(records, self.layers, runtimes, clock)
@@ -429,6 +435,9 @@ class Agent:
             balancing=self.reconciler.services.balancing,
             clock=clock,
             ineffective_changes=self.ineffective_changes,
+            delays=lambda: self.faults.lateness.totals,
+            recent_delays=lambda: self.faults.lateness.recent_totals(self.deps.clock.now()),
+            link_traffic=self.site.list_traffic,
         )
         self.overview = HostOverviewBuilder(
             self.status, self.own, self.instances, self.host, self.sandboxes.failed_lookups
@@ -486,6 +495,18 @@ class Agent:
         self.deps.telemetry.emit("node.bug", **exception_event_fields({"message": name, "exception": error}))
 
 
+def _place_in_site(agent: Agent) -> SitePlacement:
+    parts = NodeParts(
+        agent.deps.clock,
+        agent.rng,
+        agent.counters,
+        agent.faults.lateness,
+        agent.deps.link_queues,
+        lambda now: agent.faults.frame_sent_at(now),  # noqa: PLW0108 - a live node replaces it later
+    )
+    return SitePlacement(agent.config, parts)
+
+
 def _build_port_publisher(agent: Agent, uplink: LanUplink) -> LanPortPublisher:
     services = agent.reconciler.services
     publisher = LanPortPublisher(
@@ -512,7 +533,10 @@ def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
     )
     fast_path_policy.balancers = agent.reconciler.services.balancing.values
     uplink, handover = agent.outside.uplink, agent.outside.handover
-    fast_path_policy.host = TranslatingHost(agent.machine, uplink.port, uplink.link, handover.list_offers)
+    fast_path_policy.host = TranslatingHost(
+        agent.machine, uplink.port, uplink.link, handover.list_offers, uplink.site_link is not None
+    )
+    fast_path_policy.is_in_other_site = agent.site.is_in_other_site
     agent.reconciler.on_tunnels_changed = fast_path_policy.notify_listeners
     changes = agent.ineffective_changes
     cuts = ControlPlaneCuts(
@@ -572,4 +596,6 @@ def _build_metrics_reader(agent: Agent) -> MetricsReader:
         store=agent.store_times,
         calls=agent.call_times,
         clock=agent.deps.clock,
+        delays=agent.status.delays,
+        link_traffic=agent.site.list_traffic,
     )

@@ -26,6 +26,7 @@ from .settings import (
     unknown_setting_message,
 )
 from .text import TextDecodeError, decode_text
+from .topology import Topology
 
 ENVIRONMENT_PREFIX = "SHOAL_NODE_"
 REPEATED = {"default_address_pools": "default_address_pool"}
@@ -109,6 +110,8 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """The default gateway of the host inside the simulation."""
     neighbors: dict[str, LanNeighborAddresses] = {}
     """Hosts on the same LAN by name, whether they belong to the same swarm or not."""
+    topology: Topology | None = None
+    """The sites of the cluster and the links between them, the same for all hosts; by default none."""
     lan_hairpin: bool = False
     """The LAN's switch can send a frame back to the host that it came from (IEEE 802.1Qbg)."""
     lan_routes: dict[str, str] = {}
@@ -207,6 +210,8 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
             raise InvalidSetting(
                 "authority", ": a host that lets others join also needs certificates and store"
             )
+        if self.topology is not None and not self.topology.site_of(self.name):
+            raise InvalidSetting("topology", f": {self.name} lies in no site; add it to one")
         for subnet, via in self.lan_routes.items():
             _check_route(subnet, via, ipaddress.IPv4Interface(self.lan_address).network)
         for pool in self.default_address_pools:

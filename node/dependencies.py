@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import random
+from collections import defaultdict
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from shoal.kvstore.store import Store
 
@@ -15,6 +16,7 @@ from .interfaces import (
     Clock,
     ControlRpcTransport,
     InternetConnector,
+    LinkQueueTimes,
     NullPluginTransport,
     NullPortPublisher,
     NullSwarmStoreProvider,
@@ -78,3 +80,5 @@ class NodeIoDependencies:
     interceptors: StoreAndRpcInterceptors = StoreAndRpcInterceptors()
     architecture: str = DEFAULT_ARCHITECTURE
     """The machine's architecture, as uname(2) names it."""
+    link_queues: LinkQueueTimes = field(default_factory=lambda: defaultdict[int, float](float))
+    """The queues of the links between sites. By default, the node shares them with no other node."""

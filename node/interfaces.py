@@ -89,6 +89,19 @@ class ScheduledDeliveryUnderlay(Protocol):
         """
 
 
+class LinkQueueTimes(Protocol):
+    """Holds, for each link between sites, the time at which its queue is empty. All nodes share it.
+
+    The index is the link's place in ``Topology.links``, and a link that has never been used has 0.
+    """
+
+    def __getitem__(self, link: int, /) -> float:
+        """Return the time in seconds of Clock.now()."""
+
+    def __setitem__(self, link: int, empty_at: float, /) -> None:
+        """Set the time."""
+
+
 class ControlRpcTransport(Protocol):
     """The RPC transport between nodes: calls other nodes, and serves their calls."""
 

@@ -147,6 +147,7 @@ EXPECTED: Mapping[str, SettingConstraint] = {
     "neighbors": SettingConstraint(
         '{"node-2": {"underlay_address": "127.0.0.3", "lan_address": "192.168.65.3"}}'
     ),
+    "topology": SettingConstraint("sites, links, machine_site and store_site, as `shoal up` writes them"),
     "lan_routes": SettingConstraint(
         f'at most {LAN_ROUTES_MAX} subnets with their hosts, as in {{"10.1.0.0/24": "192.168.65.2"}}',
         _are_valid_routes,

@@ -9,6 +9,9 @@ from .faults import Fault, TrafficAttributes
 LINKS_MAX = 4096
 """The most links for which one fault keeps state; the oldest is evicted."""
 
+FLOWS_MAX = 16_384
+"""The most connections whose last delay one fault remembers; the one that was idle longest is evicted."""
+
 LinkKey = tuple[str, str, tuple[str, ...]]
 """Plane, direction, and peer or containers: they identify one direction of one link."""
 
@@ -19,7 +22,9 @@ class FaultApplier:
     ``matched`` counts the traffic in the fault's scope, and ``hits`` the traffic that the fault has affected.
     """
 
-    def __init__(self, fault: Fault, number: int, sent_at: Callable[[float], float]) -> None:
+    def __init__(
+        self, fault: Fault, number: int, sent_at: Callable[[float], float] = lambda now: now
+    ) -> None:
         self.sent_at = sent_at
         """Given the current time, returns when the frame that is being forwarded left its container."""
         self.fault = fault
@@ -32,6 +37,7 @@ class FaultApplier:
         """The members that the node has stopped using because of this fault."""
         self._links: dict[LinkKey, float] = {}
         """Per-link state: when the last packet is due, or whether a loss burst is in progress."""
+        self._flows: dict[tuple[LinkKey, int], tuple[float, float]] = {}
 
     def count_fault_hit(self, *, is_own: bool, times: int = 1) -> None:
         """Record that the fault has taken effect ``times`` more times.
@@ -54,6 +60,17 @@ class FaultApplier:
         if link not in self._links and len(self._links) >= LINKS_MAX:
             del self._links[next(iter(self._links))]
         self._links[link] = state
+
+    def last_delay(self, traffic: TrafficAttributes, flow: int) -> tuple[float, float] | None:
+        """Return when the latest delay of a connection began and when it ends; None if it has had none."""
+        return self._flows.get((self._link_key(traffic), flow))
+
+    def store_last_delay(self, traffic: TrafficAttributes, flow: int, start: float, due: float) -> None:
+        """Remember the latest delay of a connection, in one direction of one link."""
+        key = self._link_key(traffic), flow
+        if self._flows.pop(key, None) is None and len(self._flows) >= FLOWS_MAX:
+            del self._flows[next(iter(self._flows))]
+        self._flows[key] = start, due
 
     def _link_key(self, traffic: TrafficAttributes) -> LinkKey:
         if not traffic.names:

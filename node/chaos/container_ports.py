@@ -264,13 +264,15 @@ class ContainerFaultInterceptor:
         if treatment.delay_s > 0:
             counters.held += segment_count(frame)
             self._line.schedule_callback(
-                treatment.due, partial(self._release_delayed_frame, forward, segment_count(frame))
+                treatment.due,
+                partial(self._release_delayed_frame, forward, segment_count(frame), treatment.due),
             )
         else:
             forward()
 
-    def _release_delayed_frame(self, forward: Callable[[], None], count: int) -> None:
+    def _release_delayed_frame(self, forward: Callable[[], None], count: int, due: float) -> None:
         self._board.counters.held -= count
+        self._table.lateness.record_delivery(due, self._clock.now())
         forward()
 
     def _forward_frame_and_duplicates(

@@ -7,6 +7,7 @@ Containers on the same network segment may use it, with these exceptions:
 - Traffic between two nodes may not use it during a fault between them, unless the fault is plain loss, which
   the kernel applies itself. While there is any observer, the switchboard applies even plain loss, so that
   the observer sees the drops.
+- Traffic between two sites may not use it, because it must cross their link (node/sites).
 - Traffic on bridges and to other nodes may not use it while the host's kernel forwards (node/host_kernel).
 - The host's NAT may not use it during a fault on published ports, and the real machine not during a fault on
   its link.
@@ -22,6 +23,7 @@ import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
+from itertools import filterfalse
 from typing import NamedTuple
 
 from ..datapath.drops import DropReason
@@ -61,6 +63,7 @@ class TranslatingHost(NamedTuple):
     link: FaultyLanLink
     list_offers: Callable[[], Iterable[list[Translation]]]
     """Returns the translations of each port whose connections the fast path may open."""
+    is_machine_in_other_site: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,6 +116,7 @@ class FastPathPolicy:
         self.balancers: Callable[[], Iterable[LoadBalancerSandbox]] = tuple
         """Returns the node's load balancers."""
         self.host: TranslatingHost | None = None
+        self.is_in_other_site: Callable[[str], bool] = lambda address: False
         self._end: Timer | None = None
         self.allows_tunnels = True
         """Whether traffic to and from other nodes may use the fast path at all."""
@@ -236,7 +240,7 @@ class FastPathPolicy:
                     (isolated if port.isolated else ports)[port.name] = name, port.mac
             fault_free = [self.address]
             if segment.vtep is not None and self.allows_tunnels:
-                for peer in segment.vtep.peers:
+                for peer in filterfalse(self.is_in_other_site, segment.vtep.peers):
                     outgoing, incoming = self._faults_on_link(segment, peer)
                     if not outgoing and not incoming:
                         fault_free.append(peer)
@@ -247,8 +251,10 @@ class FastPathPolicy:
             return FastPathAllowlist(ports, nodes, lossy)
         lan, uplink = self.host.machine.lan, self.host.uplink
         assert lan.vtep is not None, "the LAN joins the hosts"
-        nodes[LAN] = tuple(peer for peer in lan.vtep.peers if not any(self._faults_on_link(lan, peer)))
-        if uplink.segment is not None and not self.host.link.disturbs_real_machine():
+        nearby = filterfalse(self.is_in_other_site, lan.vtep.peers)
+        nodes[LAN] = tuple(peer for peer in nearby if not any(self._faults_on_link(lan, peer)))
+        is_machine_nearby = uplink.segment is not None and not self.host.is_machine_in_other_site
+        if is_machine_nearby and not self.host.link.disturbs_real_machine():
             name, _ = self._locate_mac(lan, uplink.mac)
             ports[uplink.name], nodes[name] = (name, uplink.mac), ()
         return FastPathAllowlist(ports, nodes, lossy, isolated, has_host_nat=True)

@@ -15,16 +15,18 @@ from ..datapath.drops import DropReason
 from ..drivers.machine import LAN_VNI
 from ..interfaces import Clock
 from ..swarm.address_book import LAN
+from ..topology import REAL_MACHINE
 from ..wire.ethernet import HEADER_BYTES
 from ..wire.super_frame import segment_count
 from .delay_line import DelayedCallbackQueue
+from .delayed_sender import HELD_MAX
 from .effects import CombinedFaultEffect
 from .faults import Direction, Scope, TrafficAttributes
 from .frame_attributes import read_addresses_and_ports
 from .kinds import Mode, Plane
 from .refusals import build_reset_for_receiver, is_reset_or_icmp_error, refusal
 from .table import FaultTable
-from .underlay import ENCAPSULATION_BYTES, HEADERS_BYTES, HELD_MAX
+from .underlay import ENCAPSULATION_BYTES, HEADERS_BYTES
 
 Receiver = Callable[[bytes], None]
 
@@ -44,7 +46,7 @@ class FaultyLanLink:
 
     def disturbs_real_machine(self) -> bool:
         """Return whether a fault in force may apply to frames of the real machine."""
-        on_cable = [self._describe_on_cable(direction, b"") for direction in _OPPOSITE]
+        on_cable = [self._describe_on_cable(direction, b"", REAL_MACHINE) for direction in _OPPOSITE]
         for active in self._table.list_active_faults(self._clock.now()):
             scope = active.fault.scope
             is_of_all_containers = Plane.CONTAINERS in scope.planes and not (scope.containers or scope.to)
@@ -68,7 +70,7 @@ class FaultyLanLink:
             receiver(frame)
             return
         is_error = self._table.rejects and is_reset_or_icmp_error(frame)
-        views = [self._describe_on_cable(direction, frame)]
+        views = [self._describe_on_cable(direction, frame, REAL_MACHINE if is_client else "")]
         if is_client:
             views.append(replace(views[0], direction=_OPPOSITE[direction], peer=self._table.node))
             views.append(self._describe_at_container(_OPPOSITE[direction], frame))
@@ -97,9 +99,9 @@ class FaultyLanLink:
                 if treatment.resets_receiver:
                     self._send_error(build_reset_for_receiver(part), receiver)
 
-    def _describe_on_cable(self, direction: Direction, frame: bytes) -> TrafficAttributes:
+    def _describe_on_cable(self, direction: Direction, frame: bytes, peer: str) -> TrafficAttributes:
         size = len(frame) + ENCAPSULATION_BYTES + HEADERS_BYTES
-        return TrafficAttributes(Plane.CABLE, direction, "", size, LAN, LAN_VNI, node=self._table.node)
+        return TrafficAttributes(Plane.CABLE, direction, peer, size, LAN, LAN_VNI, node=self._table.node)
 
     def _describe_at_container(self, direction: Direction, frame: bytes) -> TrafficAttributes:
         _, _, protocol, ports = read_addresses_and_ports(frame)
@@ -120,6 +122,8 @@ class FaultyLanLink:
 
     def _deliver(self, frame: bytes, treatment: CombinedFaultEffect, receiver: Receiver) -> None:
         def release() -> None:
+            if treatment.delay_s > 0:
+                self._table.lateness.record_delivery(treatment.due, self._clock.now())
             for _ in range(treatment.copies):
                 receiver(treatment.apply_corruption(frame))
 

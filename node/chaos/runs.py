@@ -31,8 +31,17 @@ def apply_faults_to_packet(
     return _combine_effects(_in_order(applying, now, rng), None, can_wait=can_wait)
 
 
+def apply_faults_to_frame(
+    applying: Applying, frame: bytes, now: float, rng: random.Random, flow: int = 0
+) -> TreatedParts:
+    """Apply faults to a frame of the connection with the hash ``flow``; return (part, effects) pairs."""
+    if type(frame) is SuperFrame:
+        return apply_faults_to_super_frame(applying, frame, now, rng, flow)
+    return [(frame, _combine_effects(_in_order(applying, now, rng, flow), None))]
+
+
 def apply_faults_to_super_frame(
-    applying: Applying, frame: SuperFrame, now: float, rng: random.Random
+    applying: Applying, frame: SuperFrame, now: float, rng: random.Random, flow: int = 0
 ) -> TreatedParts:
     """Apply faults to the TCP segments of a super-frame; return (part of the frame, effects) pairs.
 
@@ -42,7 +51,7 @@ def apply_faults_to_super_frame(
         return [(frame, DELIVER)]
     size, payload = frame.layout.segment, frame.layout.payload
     headers = applying[0][1].bytes - payload
-    faults = _in_order(applying, now, rng)
+    faults = _in_order(applying, now, rng, flow)
     hit = _select_segments(faults, frame.segments)
     treated, first = [], 0
     while first < frame.segments:
@@ -61,12 +70,14 @@ def apply_faults_to_super_frame(
     return treated
 
 
-def _in_order(applying: Applying, now: float, rng: random.Random) -> list[tuple[PacketFault, Packet]]:
+def _in_order(
+    applying: Applying, now: float, rng: random.Random, flow: int = 0
+) -> list[tuple[PacketFault, Packet]]:
     """Return the faults that act on packets, by their stage. Calls, watches and clocks apply their own."""
     faults = []
     for active, traffic in applying:
         if isinstance(kind := active.fault.kind, PacketFault):
-            faults.append((kind, Packet(active, traffic, now, rng)))
+            faults.append((kind, Packet(active, traffic, now, rng, flow)))
     if len(faults) > 1:
         faults.sort(key=lambda fault: fault[0].stage)
     return faults

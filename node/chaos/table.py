@@ -12,16 +12,17 @@ from collections.abc import Callable, Container, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import product
 
+from ..datapath.vtep import flow_hash
 from ..errors import Conflict, Unavailable
 from ..model.choices import next_choice_key, record_choice
-from ..wire.super_frame import SuperFrame
 from .applier import FaultApplier
 from .connections import ConnectionTracker
 from .effects import DELIVER, CombinedFaultEffect
 from .faults import Direction, Fault, FaultInjectionRequest, Scope, TrafficAttributes
 from .impairments.agent import ClockSkew
 from .kinds import BETWEEN_NODES, Plane
-from .runs import TreatedParts, apply_faults_to_packet, apply_faults_to_super_frame
+from .lateness import LatenessMeter
+from .runs import TreatedParts, apply_faults_to_frame, apply_faults_to_packet
 
 FAULTS_MAX = 64
 """The most active faults. It is limited because every datagram is checked against each."""
@@ -117,7 +118,10 @@ class FaultTable:
         """The planes and directions that a fault may apply to. Other frames need not be described."""
         self.rejects = False
         """Whether a partition that rejects is in force. Otherwise, errors need not be recognised."""
+        self.has_jitter = False
+        """Whether a delay with jitter is in force. Otherwise, connections need not be told apart."""
         self.connections = ConnectionTracker()
+        self.lateness = LatenessMeter()
         self._active: dict[str, FaultApplier] = {}
         self._ended: deque[FaultCount] = deque(maxlen=ENDED_MAX)
         self.frame_sent_at: Callable[[float], float] = lambda now: now
@@ -152,6 +156,7 @@ class FaultTable:
         self._next_end = min(self._next_end, fault.end)
         self.ways.update(_planes_and_directions(fault.scope))
         self.rejects |= fault.kind.rejects
+        self.has_jitter |= fault.kind.ordered_delay_s > 0
         if fault.kind.needs_connection_tracking:
             self.connections.on_fault_started(self._injected)
         self._notify_listeners()
@@ -230,13 +235,15 @@ class FaultTable:
         frame: bytes,
         traffic: TrafficAttributes | Callable[[Scope], TrafficAttributes | None],
         now: float,
+        flow: int | None = None,
     ) -> TreatedParts:
         """Apply the active faults to a frame, and return (part of the frame, effects) pairs.
 
         The frame stays in one part, unless it is a super-frame whose segments are affected differently.
 
         ``traffic`` holds the attributes that faults match on. If they depend on the fault, pass a function
-        that maps a fault's scope to the attributes, or to None to skip the fault.
+        that maps a fault's scope to the attributes, or to None to skip the fault. ``flow`` is the hash of the
+        connection; it is needed if ``frame`` does not begin with an Ethernet header.
         """
         self._remove_expired_faults(now)
         if isinstance(traffic, TrafficAttributes):
@@ -248,9 +255,13 @@ class FaultTable:
         else:
             met = ((active, traffic(active.fault.scope)) for active in self._active.values())
             applying = [(active, seen) for active, seen in met if seen is not None]
-        if type(frame) is SuperFrame:
-            return apply_faults_to_super_frame(applying, frame, now, self._rng)
-        return [(frame, apply_faults_to_packet(applying, now, self._rng))]
+        if flow is None:
+            flow = flow_hash(frame) if self.has_jitter else 0
+        treated = apply_faults_to_frame(applying, frame, now, self._rng, flow)
+        for _, effect in treated:
+            if effect.delay_s > 0:
+                self.lateness.record_delay(effect.delay_s, now)
+        return treated
 
     def next_cut_of_plane(self, plane: Plane, now: float) -> tuple[float, FaultApplier | None]:
         """Return when a partition next blocks all connections on ``plane``, and which partition does.
@@ -309,6 +320,7 @@ class FaultTable:
             way for active in self._active.values() for way in _planes_and_directions(active.fault.scope)
         }
         self.rejects = any(active.fault.kind.rejects for active in self._active.values())
+        self.has_jitter = any(active.fault.kind.ordered_delay_s for active in self._active.values())
         kinds = (active.fault.kind for active in self._active.values())
         self.connections.are_selected = any(kind.needs_connection_tracking for kind in kinds)
 

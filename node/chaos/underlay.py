@@ -17,11 +17,13 @@ from typing import Protocol
 from ..config import DATA_PORT
 from ..datapath.drops import DropReason
 from ..datapath.encryption import Encryption
-from ..interfaces import Channel, Clock, ScheduledDeliveryUnderlay, Underlay
+from ..datapath.vtep import flow_hash as hash_flow
+from ..interfaces import Channel, Clock, Underlay
 from ..wire import esp, ethernet, ipv4
 from ..wire.super_frame import segment_count, strip_outer_header
 from .connections import PacketConntrackState
-from .delay_line import DelayedCallbackQueue
+from .delayed_sender import HELD_MAX as HELD_MAX
+from .delayed_sender import DelayedSender
 from .effects import CombinedFaultEffect
 from .faults import SWARM_PORT, Direction, IpProtocol, TrafficAttributes
 from .kinds import PLANE_OF, Mode
@@ -30,14 +32,14 @@ from .runs import TreatedParts
 from .senders import MARK, FrameSenderTracker, append_sender_trailer, split_sender_trailer
 from .table import FaultTable
 
-HELD_MAX = 20_000
-"""Datagrams that can be delayed at one time; more are lost, as in a full queue."""
 ENCAPSULATION_BYTES = 8
 """The VXLAN header in front of every carried frame."""
 HEADERS_BYTES = 28
 """The IPv4 and UDP headers in front of the VXLAN header."""
 ESP_HEADERS_BYTES = ipv4.HEADER_BYTES - esp.LABEL_BYTES
 """On a real wire, an ESP packet has an IPv4 header in place of its label."""
+_FLOW_BYTES = 128
+"""So much of a datagram holds the addresses and ports of the packet in it."""
 _SWARM_PORT = SWARM_PORT.to_bytes(2, "big")
 
 LostArriving = Callable[[Channel, str, str, bytes, float], None]
@@ -66,7 +68,7 @@ class FaultyUnderlay:
     """Wraps the network between nodes, and applies faults to the datagrams that are sent and received.
 
     When a fault drops a datagram, ``_lost`` is called if it was outgoing, and ``_lost_arriving`` if it was
-    incoming. ``copied`` counts the duplicates that faults made, and ``held`` the datagrams now being delayed.
+    incoming.
     """
 
     _inner: Underlay
@@ -83,12 +85,12 @@ class FaultyUnderlay:
         self._encryption.accepted = lambda datagram: self._connections.track_datagram(
             datagram, self._clock.now()
         )
-        self._line = DelayedCallbackQueue(self._clock)
-        self._timed = self._inner if isinstance(self._inner, ScheduledDeliveryUnderlay) else None
+        self._delayed = DelayedSender(
+            self._inner, self._clock, self._table.lateness, self._count_lost_segments
+        )
         self.senders = FrameSenderTracker()
         self._receive: Callable[[Channel, str, bytes], None] | None = None
-        self.copied = 0
-        self.held = 0
+        self._copied = 0
         self._data_port = DATA_PORT
         self._detour: Detour | None = None
         self.on_cut_notice: Callable[[str], None] = lambda source: None
@@ -99,7 +101,17 @@ class FaultyUnderlay:
         self._detour, self._inner = detour, self.without_faults
         if detour is not None:
             self._inner = _DetouredUnderlay(self._inner, detour, self._count_lost_segments)
-        self._timed = self._inner if isinstance(self._inner, ScheduledDeliveryUnderlay) else None
+        self._delayed.use_underlay(self._inner)
+
+    @property
+    def held(self) -> int:
+        """The number of datagrams that are now being delayed."""
+        return self._delayed.held
+
+    @property
+    def copied(self) -> int:
+        """The number of duplicates and errors that faults have made."""
+        return self._copied + self._delayed.copied
 
     def change_udp_port(self, channel: Channel, udp_port: int) -> None:
         """Rebind a channel (overlay or LAN traffic) to another UDP port. Raises OSError."""
@@ -135,11 +147,9 @@ class FaultyUnderlay:
         if treatment.mode is Mode.REJECT:
             if (answer := self.refusal(datagram)) is not None and self.held < HELD_MAX:
                 # Not at once: the switchboard is in the middle of sending.
-                self.copied += 1
-                soon = CombinedFaultEffect(due=self._clock.now())
-                self._call_after_delay(
-                    soon, answer, partial(self._deliver_datagram, channel, destination, b"")
-                )
+                self._copied += 1
+                deliver = partial(self._deliver_datagram, channel, destination, b"")
+                self._delayed.hold(self._clock.now(), answer, deliver)
             return False  # the caller counts refused datagrams
         if treatment.mode is Mode.DROP:
             self._count_lost_segments(datagram)
@@ -151,9 +161,9 @@ class FaultyUnderlay:
         ):  # a kernel would refuse the mark
             carried = append_sender_trailer(carried, self.senders.encode_sender_trailer())
         if treatment.delay_s > 0:
-            return self._schedule_delayed_send(flow, carried, treatment)
+            return self._delayed.send_at(flow, carried, treatment.due, treatment.copies)
         for _ in range(treatment.copies - 1):
-            self.copied += self._inner.send(channel, destination, flow_hash, carried)
+            self._copied += self._inner.send(channel, destination, flow_hash, carried)
         return self._inner.send(channel, destination, flow_hash, carried)
 
     def _track_sent_datagram(self, datagram: bytes) -> None:
@@ -163,25 +173,6 @@ class FaultyUnderlay:
     def _track_arrived_datagram(self, datagram: bytes) -> None:
         if datagram[:2] != esp.LABEL:  # ESP is noted when the switchboard has opened it
             self._connections.track_datagram(datagram, self._clock.now())
-
-    def _schedule_delayed_send(
-        self, flow: tuple[Channel, str, int], datagram: bytes, treatment: CombinedFaultEffect
-    ) -> bool:
-        due = treatment.due
-        if self._timed is not None:
-            leaves = due - self._timed.lead_s
-            if treatment.copies == 1 and self._line.can_skip_queue(leaves):
-                return self._timed.send_at(*flow, datagram, due)
-            treatment = treatment.with_delivery_time(leaves, self._clock.now())
-        return self._call_after_delay(treatment, datagram, partial(self._send_after_delay, flow, due))
-
-    def _send_after_delay(self, flow: tuple[Channel, str, int], due: float, datagram: bytes) -> None:
-        if self._timed is None:
-            is_sent = self._inner.send(*flow, datagram)
-        else:
-            is_sent = self._timed.send_at(*flow, datagram, due)
-        if not is_sent:
-            self._count_lost_segments(datagram)
 
     def _count_lost_segments(self, datagram: bytes) -> None:
         for _ in range(segment_count(datagram)):
@@ -226,41 +217,23 @@ class FaultyUnderlay:
                     network = self._names.network_name_for_vni(channel, int.from_bytes(part[4:7], "big"))
                     self._lost_arriving(channel, network, source, part, self._clock.now())
                     if treatment.mode is Mode.REJECT and (answer := self.refusal(part)) is not None:
-                        self.copied += self._inner.send(channel, source, 0, answer)
+                        self._copied += self._inner.send(channel, source, 0, answer)
                     continue
                 carried = treatment.apply_corruption(part, ENCAPSULATION_BYTES)
                 if treatment.delay_s > 0:
-                    self._call_after_delay(
-                        treatment, carried, partial(self._deliver_datagram, channel, source, trailer)
-                    )
+                    deliver = partial(self._deliver_datagram, channel, source, trailer)
+                    release = partial(self._deliver_delayed, treatment.due, deliver)
+                    self._delayed.hold(treatment.due, carried, release, treatment.copies)
                     continue
-                self.copied += treatment.copies - 1
+                self._copied += treatment.copies - 1
                 for _ in range(treatment.copies):
                     self._deliver_datagram(channel, source, trailer, carried)
 
         self._inner.register_receiver(receive_with_faults)
 
-    def _call_after_delay(
-        self, treatment: CombinedFaultEffect, datagram: bytes, act: Callable[[bytes], None]
-    ) -> bool:
-        """Schedule ``act(datagram)`` for the end of the delay that faults have imposed on the datagram.
-
-        If a fault has duplicated the datagram, ``act`` is called once per copy.
-        """
-        if self.held >= HELD_MAX:
-            self._count_lost_segments(datagram)
-            return True
-        count = segment_count(datagram)
-        self.held += count
-
-        def release() -> None:
-            self.held -= count
-            self.copied += treatment.copies - 1
-            for _ in range(treatment.copies):
-                act(datagram)
-
-        self._line.schedule_callback(treatment.due, release)
-        return True
+    def _deliver_delayed(self, due: float, deliver: Callable[[bytes], None], datagram: bytes) -> None:
+        self._table.lateness.record_delivery(due, self._clock.now())
+        deliver(datagram)
 
     def _tracking_state(
         self, direction: Direction, address: str, datagram: bytes
@@ -299,7 +272,10 @@ class FaultyUnderlay:
             ports=ports,
             is_error=may_be_refusal and is_reset_or_icmp_error(datagram[ENCAPSULATION_BYTES:]),
         )
-        return self._table.apply_to_frame(datagram, traffic, self._clock.now())
+        # ESP hides the connections, as it does from a real network.
+        shows_flow = self._table.has_jitter and protocol is not IpProtocol.ESP
+        flow = hash_flow(datagram[ENCAPSULATION_BYTES:_FLOW_BYTES]) if shows_flow else 0
+        return self._table.apply_to_frame(datagram, traffic, self._clock.now(), flow)
 
 
 class _DetouredUnderlay:

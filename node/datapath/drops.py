@@ -35,6 +35,10 @@ class DropReason(StrEnum):
     UNDERLAY_REFUSED = "underlay_refused"
     UNDERLAY_FAULT = "underlay_fault"
     UNDERLAY_FULL = "underlay_full"
+    # on a link between sites
+    LINK_LOSS = "link_loss"
+    LINK_QUEUE_FULL = "link_queue_full"
+    LINK_MTU = "link_mtu"
     # in a sandbox's stack
     MALFORMED_PACKET = "malformed_packet"
     NOT_FOR_ME = "not_for_me"
@@ -83,6 +87,9 @@ _WORDS = {
     DropReason.QUESTION_LOST: "fault of DNS",
     DropReason.UNDERLAY_REFUSED: "refused by the host",
     DropReason.UNDERLAY_FULL: "send buffer full",
+    DropReason.LINK_LOSS: "loss between sites",
+    DropReason.LINK_QUEUE_FULL: "full link between sites",
+    DropReason.LINK_MTU: "too long for the link between sites",
 }
 
 
@@ -111,6 +118,9 @@ SWITCHBOARD_DROPS: tuple[DropReason, ...] = (
     DropReason.UNDERLAY_REFUSED,
 )
 """The drops that the switchboard makes: "dropped on the way" in the equation in counters.py."""
+
+LINK_DROPS = (DropReason.LINK_LOSS, DropReason.LINK_QUEUE_FULL, DropReason.LINK_MTU)
+"""The drops that belong to a cluster's topology. They are no sign of a fault."""
 
 EXPLANATIONS: dict[DropReason, str] = {
     DropReason.MALFORMED_VXLAN: "a datagram that is not VXLAN arrived on the data port",
@@ -141,6 +151,9 @@ EXPLANATIONS: dict[DropReason, str] = {
     ),
     DropReason.UNDERLAY_FAULT: "an injected fault dropped it",
     DropReason.UNDERLAY_FULL: "the underlay's send buffer was full when its batch was sent",
+    DropReason.LINK_LOSS: "the link between two sites lost it, at the rate that the topology gives",
+    DropReason.LINK_QUEUE_FULL: "the link between two sites was busy, and its queue was full",
+    DropReason.LINK_MTU: "it is longer than the MTU of the link between two sites",
     DropReason.MALFORMED_PACKET: "a packet whose lengths or checksums are wrong",
     DropReason.NOT_FOR_ME: "a frame for another MAC address",
     DropReason.NO_ROUTE: "there is no route to its destination",

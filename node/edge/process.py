@@ -48,6 +48,7 @@ from .http.join_client import ensure_joined
 from .http.plugin_client import HttpPluginClient
 from .http.remote_mounts import MissingMountGuard
 from .images.content import DiskImageStorage
+from .link_queues import open_link_queues
 from .oci.host_files import EmulatedHostFileProvider
 from .oci.runtime import CrunRuntime
 from .real_machine.forwarders import LanForwarders
@@ -210,14 +211,15 @@ async def _start_node_components(
     )
     if not _has_unauthenticated_tcp_api(config):  # otherwise any caller could use this machine's network
         deps = replace(deps, content=DiskImageStorage(config, runtime), internet=RealInternetConnector())
+    if config.topology is not None:
+        deps = replace(deps, link_queues=open_link_queues(config.directory.parent))
     agent = Agent(config, deps, _make_rng(config, (await own.list(keys.IDENTITY)).revision))
     forwarders = LanForwarders(runtime, agent.outside, telemetry)
     listeners.make_forwarder = forwarders.make_forwarder
     agent.machine.firewall.translator.offloads.on_change = forwarders.join_fast_path
     parts.push_async_callback(forwarders.close)
     _follow_neighbors(agent, supervision)
-    agent.faults.frame_sent_at = CURRENT_FRAME.sent_at
-    underlay.refused_late = lambda: agent.counters.count_segment_drops(DropReason.UNDERLAY_FULL)
+    _connect_measurements(agent, underlay)
     parts.push_async_callback(telemetry.close)
     reports = parts.enter_context(closing(CallReportSender(config.directory, agent.container_faults.calls)))
     parts.push_async_callback(lambda: agent.stop(grace_s_max=stop.grace_s_max))
@@ -248,6 +250,13 @@ async def _start_node_components(
     if supervision.awaits_containers:
         await wait_for_first_starts(agent.instances, timeouts.NOTICE_S * timeouts.timeout_scale_factor())
     return store
+
+
+def _connect_measurements(agent: Agent, underlay: UdpUnderlay) -> None:
+    """Give the agent the times and drops that only the sockets know."""
+    agent.faults.frame_sent_at = CURRENT_FRAME.sent_at
+    underlay.lateness = agent.faults.lateness
+    underlay.refused_late = lambda: agent.counters.count_segment_drops(DropReason.UNDERLAY_FULL)
 
 
 async def _start_http_servers(

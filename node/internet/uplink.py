@@ -19,6 +19,7 @@ from ..datapath.drops import DropReason
 from ..datapath.segment import Port
 from ..drivers.machine import LAN_INTERFACE, HostNetworkHardware
 from ..model.address import mac_from_ipv4, parse_ipv4
+from ..sites.machine_link import MachineLink
 from ..wire import arp, ethernet, icmp, ipv4
 from ..wire.super_frame import first_segment, segment_count
 
@@ -39,8 +40,16 @@ class LanUplink:
     The port is plugged into the LAN when the first station is attached.
     """
 
-    def __init__(self, config: NodeConfig, machine: HostNetworkHardware, link: FaultyLanLink) -> None:
+    def __init__(
+        self,
+        config: NodeConfig,
+        machine: HostNetworkHardware,
+        link: FaultyLanLink,
+        site_link: MachineLink | None = None,
+    ) -> None:
         self._machine, self.link = machine, link
+        self.site_link = site_link
+        """The link behind the faults, if the real machine lies in another site."""
         self.address = parse_ipv4(config.lan_gateway)
         self.port = Port(f"{NAME}/{LAN_INTERFACE}", mac_from_ipv4(self.address), self._receive)
         self._gateway: Receiver | None = None
@@ -53,6 +62,9 @@ class LanUplink:
 
     def attach_real_machine(self, station: MachineStation) -> None:
         """Connect the real machine, in place of any earlier station of it."""
+        if self.site_link is not None:
+            receive = partial(self.site_link.forward_frame, Direction.OUTGOING, station.receive)
+            station = station._replace(receive=receive)
         self._real_machine = station
         self._plug()
 
@@ -69,7 +81,17 @@ class LanUplink:
         """Send a frame of the real machine to the LAN. ``on_arrival`` sees it just before the host does."""
         assert self._real_machine is not None, "it is attached"
         arrive = partial(self._announce_and_transmit, on_arrival)
-        self.link.forward_frame(Direction.INCOMING, frame, arrive, self._real_machine.receive, is_client=True)
+        meet_faults = partial(
+            self.link.forward_frame,
+            Direction.INCOMING,
+            receiver=arrive,
+            sender=self._real_machine.receive,
+            is_client=True,
+        )
+        if self.site_link is None:
+            meet_faults(frame)
+        else:
+            self.site_link.forward_frame(Direction.INCOMING, meet_faults, frame)
 
     def _announce_and_transmit(self, on_arrival: Receiver, frame: bytes) -> None:
         on_arrival(frame)

@@ -9,6 +9,7 @@ from typing import Literal
 
 import msgspec
 
+from .delays import DelayTotals, LinkTraffic
 from .status import DropCount
 
 LATENCY_BOUNDS_S = (0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5)
@@ -76,3 +77,7 @@ class NodeMetrics(msgspec.Struct, frozen=True, kw_only=True):
     """Underlay datagrams dropped because they arrived faster than the node read them."""
     telemetry_lost: int = 0
     """Log lines and MQTT messages that were dropped."""
+    links: tuple[LinkTraffic, ...] = ()
+    """What the node has put on the links between sites."""
+    delays: DelayTotals = DelayTotals()
+    """The packets that faults and links have delayed, and how late they were delivered."""

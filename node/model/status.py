@@ -11,6 +11,7 @@ from typing import Literal
 
 import msgspec
 
+from .delays import DelayTotals, LinkTraffic
 from .network import EndpointRecord
 
 
@@ -83,6 +84,13 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
     fast_path: str = ""
     """FastPathStatus.state; "" from a simulated node, and from release 0.6.0 or earlier."""
     fast_path_reason: str = ""
+    site: str = ""
+    """Empty in a cluster without sites."""
+    links: tuple[LinkTraffic, ...] = ()
+    delays: DelayTotals = DelayTotals()
+    """Since the node's start."""
+    recent_delays: DelayTotals = DelayTotals()
+    """In the last minute."""
 
 
 class ForwardingRow(msgspec.Struct, frozen=True, kw_only=True):

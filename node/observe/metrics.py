@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from ..datapath.counters import Counters
 from ..interfaces import Clock, Telemetry
+from ..model.delays import DelayTotals, LinkTraffic
 from ..model.metrics import Frames, NodeMetrics
 from ..model.times import sortable_timestamp
 from ..state.service_index import ServiceIndex
@@ -33,6 +34,8 @@ class MetricsReader:
     store: LatencyRecorder
     calls: LatencyRecorder
     clock: Clock
+    delays: Callable[[], DelayTotals] = DelayTotals
+    link_traffic: Callable[[], tuple[LinkTraffic, ...]] = tuple
 
     def read(self) -> NodeMetrics:
         """Return the metrics as they are now."""
@@ -55,6 +58,8 @@ class MetricsReader:
             faults=self.faults(),
             store=self.store.read(),
             calls=self.calls.read(),
+            links=self.link_traffic(),
+            delays=self.delays(),
         )
 
 

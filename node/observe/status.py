@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 import msgspec
@@ -17,6 +17,7 @@ from ..dns.zones import DnsZoneRegistry
 from ..errors import NotFound
 from ..interfaces import Clock, HostPort, RealMachinePortPublisher
 from ..model.address import format_ip, format_ipv4, format_mac
+from ..model.delays import DelayTotals, LinkTraffic
 from ..model.status import (
     CheckerState,
     DropCount,
@@ -60,6 +61,9 @@ class NodeStatusReader:
     """The node's balancers, by network."""
     clock: Clock
     ineffective_changes: Sequence[str] = ()
+    delays: Callable[[], DelayTotals] = DelayTotals
+    recent_delays: Callable[[], DelayTotals] = DelayTotals
+    link_traffic: Callable[[], tuple[LinkTraffic, ...]] = tuple
 
     def read(self) -> NodeStatus:
         """Return the node's status report: its identity, container counts, open ports and swarm state.
@@ -73,6 +77,10 @@ class NodeStatusReader:
             role=self.config.role,
             started=self.started,
             ineffective_changes=tuple(self.ineffective_changes),
+            site=self.config.topology.site_of(self.config.name) if self.config.topology else "",
+            delays=self.delays(),
+            recent_delays=self.recent_delays(),
+            links=self.link_traffic(),
             containers=len(containers),
             containers_running=sum(c.state.status in ("running", "paused") for c in containers),
             open_ports=tuple(

@@ -30,6 +30,7 @@ from ..state import keys
 from ..state.codec import encode
 from ..state.store_cache import StoreCache
 from ..state.view import Changes
+from ..topology import SITE_LABEL
 from .reachability import PeerReachability
 from .roll_call import QuorumProber
 
@@ -191,6 +192,9 @@ class Membership:
             operator_address=self._config.operator_address,
             open_engine_address=self._config.open_engine_address,
         )
+        if (topology := self._config.topology) is not None:
+            labels = record.labels | {SITE_LABEL: topology.site_of(self.me.name)}
+            record = msgspec.structs.replace(record, labels=labels)
         lease = await self._cache.store.grant(lease_s)
         key = keys.NODES + self.me.name
         operations: list[Put] = [Put(keys.MEMBERS + self.me.name, encode(self.me), lease)]

@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import lru_cache
 
 from shoal.node.agent import Agent
-from shoal.node.datapath.drops import DropReason
+from shoal.node.datapath.drops import LINK_DROPS, DropReason
 from shoal.node.datapath.segment import Segment
 from shoal.node.model.address import format_ipv4, format_mac
 from shoal.node.model.network import ANY_IPV4
@@ -191,6 +191,7 @@ def count_unaccounted_frames(run: RunningSimulatedNode) -> int:
     Each frame must be passed on, counted as dropped, or still delayed. So any result but 0 is a bug.
     """
     counters, faulty, wire = run.agent.counters, run.agent.underlay, run.underlay
-    lost = counters.total_dropped(DropReason.UNDERLAY_FAULT)
-    gone = wire.sent + counters.received + lost + faulty.held
+    reasons = DropReason.UNDERLAY_FAULT, DropReason.UNDERLAY_FULL, *LINK_DROPS
+    lost = sum(map(counters.total_dropped, reasons))
+    gone = wire.sent + counters.received + lost + faulty.held + run.agent.site.held
     return abs(counters.encapsulated + wire.arrived + faulty.copied - gone)

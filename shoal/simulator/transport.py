@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import math
 import random
+from collections import defaultdict
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import aclosing
 from contextvars import Context, copy_context
@@ -90,6 +91,10 @@ class DatagramOrderPreserver:
 
         faults.listeners.append(on_faults_changed)
 
+    def keep_order(self) -> None:
+        """Keep datagrams in order from now on, as the links between sites do."""
+        self._in_order_until = math.inf
+
     def arrival_time(self, source: str, destination: str, latency_s: float) -> float:
         """Return the arrival time of a datagram that is sent now."""
         now, link = self._clock.now(), (source, destination)
@@ -118,6 +123,8 @@ class Transport:
         self.udp_ports: dict[str, dict[Channel, int]] = {}
         """The nodes' UDP ports, by address. A datagram arrives only if both nodes use the same port."""
         self.order = DatagramOrderPreserver(clock)
+        self.link_queues: dict[int, float] = defaultdict(float)
+        """The queues of the links between sites, which all nodes share."""
 
     def underlay_for_node(self, address: str) -> SimulatedUnderlay:
         """Return the interface through which the node at ``address`` sends and receives datagrams."""

@@ -200,6 +200,8 @@ class World:
         rng = self.new_rng(name, f"{name}/{host.starts}")
         agent = Agent(host.config, deps, rng)
         self.transport.order.watch_faults(agent.faults)
+        if host.config.topology is not None:
+            self.transport.order.keep_order()
         host.run = RunningSimulatedNode(agent, owner, session, underlay, stores)
         for listener in self.listeners:
             listener.on_agent_created(name, agent)
@@ -255,6 +257,7 @@ class World:
             if host.has_python
             else partial(StubOnlyRuntime, self.stub_gaps),
             interceptors=self._create_interceptors(name),
+            link_queues=self.transport.link_queues,
         )
 
     def start_task_on_node(self, name: str, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:

@@ -95,7 +95,7 @@ STORE = VersionedFormat(1, "move the file away to start empty")
 """state.db, as SQLite's user_version. It also covers the files and logs of the node's containers."""
 RECORD = VersionedFormat(1, _SAME_SHOAL)
 """Each JSON value in etcd and in state.db."""
-CLUSTER = VersionedFormat(4, "stop the cluster with the Shoal that started it")
+CLUSTER = VersionedFormat(5, "stop the cluster with the Shoal that started it")
 """cluster.json. It has all settings of its nodes, so a new setting needs a new version.
 
 Releases up to 0.6.0 delete a stopped cluster whose record they can read, which is up to version 3. Those

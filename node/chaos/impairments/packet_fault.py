@@ -57,6 +57,8 @@ class Packet(msgspec.Struct, gc=False):
     traffic: TrafficAttributes
     now: float
     rng: random.Random
+    flow: int = 0
+    """The hash of its connection; 0 if that is unknown, or if no fault needs it."""
     run: TcpSegmentRange | None = None
     """The segments that it stands for, if it is a part of a super-frame."""
 

@@ -12,6 +12,7 @@ from functools import partial
 from time import monotonic
 
 from ...chaos.delay_line import DelayedCallbackQueue
+from ...chaos.lateness import LatenessMeter
 from ...interfaces import Channel
 from ..alarm import WAKING_S, spin_until
 from ..clock import SystemClock
@@ -53,8 +54,9 @@ class DatagramReceiver:
     _trusted: UdpSenderTrustCache
     _receive: Receive
     _unpack: Unpack = split_batch
-    _fetched: deque[tuple[bytes, int, str]] = field(init=False, default_factory=deque)
-    """Data, the size of each datagram in it, and the sender."""
+    _lateness: LatenessMeter = field(default_factory=LatenessMeter)
+    _fetched: deque[tuple[bytes, int, str, float]] = field(init=False, default_factory=deque)
+    """Data, the size of each datagram in it, the sender, and the due time or 0."""
     _is_due: bool = field(init=False, default=False)
     _line: DelayedCallbackQueue = field(
         init=False, default_factory=lambda: DelayedCallbackQueue(SystemClock())
@@ -74,7 +76,7 @@ class DatagramReceiver:
         self._drain_socket()
         for datagram, due in datagrams:
             if not due or self._line.can_skip_queue(due):
-                self._fetched.append((datagram, len(datagram), source))
+                self._fetched.append((datagram, len(datagram), source, due))
             else:
                 self._hold_until_due(source, datagram, min(monotonic() + LEAD_S, due))
         # A link is read only as fast as this delivers, so that the queue cannot grow.
@@ -91,7 +93,7 @@ class DatagramReceiver:
     def _deliver_delayed_datagram(self, source: str, datagram: bytes, due: float) -> None:
         spin_until(due)
         if self._receiver.fileno() >= 0:  # else the channel has moved or was closed
-            self._fetched.append((datagram, len(datagram), source))
+            self._fetched.append((datagram, len(datagram), source, due))
             if not self._is_due:
                 self._deliver_batch()
 
@@ -109,7 +111,7 @@ class DatagramReceiver:
             if self._trusted[source]:
                 # UDP_GRO coalesces datagrams of one flow: all but the last have the same length.
                 size = int.from_bytes(notes[0][2], sys.byteorder) if notes else len(data)
-                self._fetched.append((data, size, source[0]))
+                self._fetched.append((data, size, source[0], 0.0))
 
     def _deliver_batch(self) -> None:
         self._is_due = False
@@ -119,7 +121,9 @@ class DatagramReceiver:
                 self._is_due = True
                 self._loop.call_soon(self._continue_delivery)
                 return
-            data, size, source = self._fetched.popleft()
+            data, size, source, due = self._fetched.popleft()
+            if due:
+                self._lateness.record_delivery(due, monotonic())
             if size >= len(data):
                 receive(channel, source, data)
                 left -= 1

@@ -30,8 +30,10 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from importlib.util import find_spec
+from time import monotonic
 
 from ...chaos.delay_line import DelayedCallbackQueue
+from ...chaos.lateness import LatenessMeter
 from ...errors import Unavailable
 from ...interfaces import Channel
 from ...wire.super_frame import SuperFrame, segment_count
@@ -93,6 +95,8 @@ class UdpUnderlay:
 
         Set it before register_receiver().
         """
+        self.lateness = LatenessMeter()
+        """Measures the delayed datagrams. Replace it before register_receiver()."""
         try:
             for channel, port in self._udp_ports.items():
                 self._receivers[channel] = _open_udp_socket(address, port)
@@ -138,11 +142,14 @@ class UdpUnderlay:
             self._batcher.flush()
             return link.send(datagram, due)
         self._line.schedule_callback(
-            due, partial(self._send_delayed, channel, destination, flow_hash, datagram)
+            due, partial(self._send_delayed, channel, destination, flow_hash, datagram, due)
         )
         return True
 
-    def _send_delayed(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> None:
+    def _send_delayed(
+        self, channel: Channel, destination: str, flow_hash: int, datagram: bytes, due: float
+    ) -> None:
+        self.lateness.record_delivery(due, monotonic())
         if self._loop is None or not self.send(channel, destination, flow_hash, datagram):
             for _ in range(segment_count(datagram)):
                 self.refused_late()
@@ -174,7 +181,9 @@ class UdpUnderlay:
         assert self._loop is not None
         assert self._receive is not None
         receiver = self._receivers[channel]
-        arrivals = DatagramReceiver(self._loop, channel, receiver, self._trusted, self._receive, self._unpack)
+        arrivals = DatagramReceiver(
+            self._loop, channel, receiver, self._trusted, self._receive, self._unpack, self.lateness
+        )
         self._loop.add_reader(receiver.fileno(), arrivals.read)
         with suppress(OSError):  # another program has the name, so peers send wire frames
             self._listeners[channel] = UnixSocketLinkListener(

@@ -19,9 +19,11 @@ from prometheus_client.metrics_core import (
     GaugeMetricFamily,
     HistogramMetricFamily,
     Metric,
+    SummaryMetricFamily,
 )
 
 from ...errors import Forbidden, Unavailable
+from ...model.delays import DelayTotals, LinkTraffic
 from ...model.metrics import LATENCY_BOUNDS_S, Latency, NodeMetrics
 from ...text import TextDecodeError, decode_text
 from ..http import access_control
@@ -64,6 +66,29 @@ def to_prometheus_metrics(snapshot: NodeMetrics) -> Iterator[Metric]:
     yield CounterMetricFamily("shoal_underlay_overruns", overruns, snapshot.underlay_overruns)
     lost = "Events that could not be logged or published."
     yield CounterMetricFamily("shoal_telemetry_lost", lost, snapshot.telemetry_lost)
+    yield from _link_metrics(snapshot.links)
+    yield from _delay_metrics(snapshot.delays)
+
+
+def _link_metrics(links: Sequence[LinkTraffic]) -> Iterator[Metric]:
+    sites = "source", "destination"
+    packets = CounterMetricFamily("shoal_link_packets", "Packets that crossed to another site.", labels=sites)
+    sizes = CounterMetricFamily("shoal_link_bytes", "Bytes that crossed to another site.", labels=sites)
+    drops = CounterMetricFamily(
+        "shoal_link_drops", "Packets that a link between sites dropped.", labels=sites
+    )
+    for link in links:
+        packets.add_metric((link.source, link.destination), link.packets)
+        sizes.add_metric((link.source, link.destination), link.bytes)
+        drops.add_metric((link.source, link.destination), link.drops)
+    yield from (packets, sizes, drops)
+
+
+def _delay_metrics(delays: DelayTotals) -> Iterator[Metric]:
+    asked = "The sum of the delays that faults and links have imposed on packets."
+    yield CounterMetricFamily("shoal_delay_seconds", asked, delays.delay_s)
+    late = "How long after the end of their delays packets were delivered."
+    yield SummaryMetricFamily("shoal_lateness_seconds", late, delays.delivered, delays.late_s)
 
 
 def _swarm_metrics(snapshot: NodeMetrics) -> Iterator[Metric]:

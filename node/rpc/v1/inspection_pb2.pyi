@@ -26,7 +26,7 @@ class StatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class StatusResponse(_message.Message):
-    __slots__ = ("name", "id", "role", "started", "revision", "newest_announced", "store_connected", "store_since_ago_s", "store_reason", "members", "containers", "containers_running", "memory_bytes", "revision_ago_s", "open_ports", "now", "ineffective_changes", "fast_path", "fast_path_reason")
+    __slots__ = ("name", "id", "role", "started", "revision", "newest_announced", "store_connected", "store_since_ago_s", "store_reason", "members", "containers", "containers_running", "memory_bytes", "revision_ago_s", "open_ports", "now", "ineffective_changes", "fast_path", "fast_path_reason", "site", "links", "delays", "recent_delays")
     NAME_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
@@ -46,6 +46,10 @@ class StatusResponse(_message.Message):
     INEFFECTIVE_CHANGES_FIELD_NUMBER: _ClassVar[int]
     FAST_PATH_FIELD_NUMBER: _ClassVar[int]
     FAST_PATH_REASON_FIELD_NUMBER: _ClassVar[int]
+    SITE_FIELD_NUMBER: _ClassVar[int]
+    LINKS_FIELD_NUMBER: _ClassVar[int]
+    DELAYS_FIELD_NUMBER: _ClassVar[int]
+    RECENT_DELAYS_FIELD_NUMBER: _ClassVar[int]
     name: str
     id: str
     role: str
@@ -65,7 +69,35 @@ class StatusResponse(_message.Message):
     ineffective_changes: _containers.RepeatedScalarFieldContainer[str]
     fast_path: str
     fast_path_reason: str
-    def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., role: _Optional[str] = ..., started: _Optional[str] = ..., revision: _Optional[int] = ..., newest_announced: _Optional[int] = ..., store_connected: _Optional[bool] = ..., store_since_ago_s: _Optional[float] = ..., store_reason: _Optional[str] = ..., members: _Optional[_Iterable[_Union[MemberStatus, _Mapping]]] = ..., containers: _Optional[int] = ..., containers_running: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., revision_ago_s: _Optional[float] = ..., open_ports: _Optional[_Iterable[_Union[OpenPort, _Mapping]]] = ..., now: _Optional[float] = ..., ineffective_changes: _Optional[_Iterable[str]] = ..., fast_path: _Optional[str] = ..., fast_path_reason: _Optional[str] = ...) -> None: ...
+    site: str
+    links: _containers.RepeatedCompositeFieldContainer[LinkTraffic]
+    delays: DelayTotals
+    recent_delays: DelayTotals
+    def __init__(self, name: _Optional[str] = ..., id: _Optional[str] = ..., role: _Optional[str] = ..., started: _Optional[str] = ..., revision: _Optional[int] = ..., newest_announced: _Optional[int] = ..., store_connected: _Optional[bool] = ..., store_since_ago_s: _Optional[float] = ..., store_reason: _Optional[str] = ..., members: _Optional[_Iterable[_Union[MemberStatus, _Mapping]]] = ..., containers: _Optional[int] = ..., containers_running: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., revision_ago_s: _Optional[float] = ..., open_ports: _Optional[_Iterable[_Union[OpenPort, _Mapping]]] = ..., now: _Optional[float] = ..., ineffective_changes: _Optional[_Iterable[str]] = ..., fast_path: _Optional[str] = ..., fast_path_reason: _Optional[str] = ..., site: _Optional[str] = ..., links: _Optional[_Iterable[_Union[LinkTraffic, _Mapping]]] = ..., delays: _Optional[_Union[DelayTotals, _Mapping]] = ..., recent_delays: _Optional[_Union[DelayTotals, _Mapping]] = ...) -> None: ...
+
+class LinkTraffic(_message.Message):
+    __slots__ = ("source", "destination", "packets", "bytes", "drops")
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    DESTINATION_FIELD_NUMBER: _ClassVar[int]
+    PACKETS_FIELD_NUMBER: _ClassVar[int]
+    BYTES_FIELD_NUMBER: _ClassVar[int]
+    DROPS_FIELD_NUMBER: _ClassVar[int]
+    source: str
+    destination: str
+    packets: int
+    bytes: int
+    drops: int
+    def __init__(self, source: _Optional[str] = ..., destination: _Optional[str] = ..., packets: _Optional[int] = ..., bytes: _Optional[int] = ..., drops: _Optional[int] = ...) -> None: ...
+
+class DelayTotals(_message.Message):
+    __slots__ = ("delay_s", "delivered", "late_s")
+    DELAY_S_FIELD_NUMBER: _ClassVar[int]
+    DELIVERED_FIELD_NUMBER: _ClassVar[int]
+    LATE_S_FIELD_NUMBER: _ClassVar[int]
+    delay_s: float
+    delivered: int
+    late_s: float
+    def __init__(self, delay_s: _Optional[float] = ..., delivered: _Optional[int] = ..., late_s: _Optional[float] = ...) -> None: ...
 
 class OpenPort(_message.Message):
     __slots__ = ("container", "protocol", "address", "number")

@@ -1,0 +1,74 @@
+"""Counts the traffic on links between sites, and how exactly delayed packets were delivered."""
+
+from __future__ import annotations
+
+import msgspec
+
+NOTICEABLE_S = 0.0005
+NOTICEABLE_FRACTION = 0.01
+"""Lateness changes a user's figures if its mean exceeds both NOTICEABLE_S and this part of the mean delay."""
+SAMPLE_MIN = 10
+"""Fewer packets, such as those of ARP, show only that a process was once woken late."""
+
+
+class LinkTraffic(msgspec.Struct, frozen=True, kw_only=True):
+    """What one node has put on one direction of a link. The link's load is the sum over all nodes."""
+
+    source: str
+    destination: str
+    packets: int = 0
+    bytes: int = 0
+    """The IP packets that the link has carried, with the headers of VXLAN if they belong to an overlay."""
+    drops: int = 0
+    """The packets that the link has lost, or had no room for."""
+
+
+class DelayTotals(msgspec.Struct, frozen=True, kw_only=True):
+    """Sums over the packets that faults and links have delayed.
+
+    One node may delay a packet, and another node deliver it. So only the sum over all nodes has true means.
+    """
+
+    delay_s: float = 0.0
+    """The sum of the delays that were asked for."""
+    delivered: int = 0
+    late_s: float = 0.0
+    """The sum of the times by which the deliveries came after the end of their delays."""
+
+    def __add__(self, other: DelayTotals) -> DelayTotals:
+        return DelayTotals(
+            delay_s=self.delay_s + other.delay_s,
+            delivered=self.delivered + other.delivered,
+            late_s=self.late_s + other.late_s,
+        )
+
+    def __sub__(self, earlier: DelayTotals) -> DelayTotals:
+        return DelayTotals(
+            delay_s=self.delay_s - earlier.delay_s,
+            delivered=self.delivered - earlier.delivered,
+            late_s=self.late_s - earlier.late_s,
+        )
+
+    @property
+    def mean_delay_s(self) -> float:
+        return self.delay_s / self.delivered if self.delivered else 0.0
+
+    @property
+    def mean_late_s(self) -> float:
+        return self.late_s / self.delivered if self.delivered else 0.0
+
+    @property
+    def is_late(self) -> bool:
+        """Whether the deliveries were so late that a user's figures differ from the delays that she set."""
+        noticeable_s = max(NOTICEABLE_S, NOTICEABLE_FRACTION * self.mean_delay_s)
+        return self.delivered >= SAMPLE_MIN and self.mean_late_s > noticeable_s
+
+    def describe_lateness(self) -> str:
+        """Return a sentence without a full stop that gives the amount of lateness; "" if it is too small."""
+        if not self.is_late:
+            return ""
+        return (
+            f"Shoal could not keep up: {self.delivered:,} delayed packets arrived "
+            f"{1000 * self.mean_late_s:.1f} ms late on average, on top of a mean delay of "
+            f"{1000 * self.mean_delay_s:.1f} ms"
+        )

@@ -1,0 +1,198 @@
+"""Decides what the links between sites do to a node's packets, and counts their traffic."""
+
+from __future__ import annotations
+
+import math
+import random
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+from ..chaos.applier import FaultApplier
+from ..chaos.faults import Direction, Fault, Scope, TrafficAttributes
+from ..chaos.impairments.link import QUEUE_BYTES_MAX, Bandwidth, Delay, MtuLimit
+from ..chaos.impairments.packet_fault import PacketFault
+from ..chaos.impairments.selective import Loss
+from ..chaos.kinds import Plane
+from ..chaos.lateness import LatenessMeter
+from ..chaos.runs import TreatedParts, apply_faults_to_frame
+from ..datapath.counters import Counters
+from ..datapath.drops import DropReason
+from ..errors import InvalidParameter
+from ..interfaces import Clock, LinkQueueTimes
+from ..model.delays import LinkTraffic
+from ..topology import Link, Topology
+from ..wire.super_frame import SuperFrame, segment_count
+
+QUEUE_S_MIN = 0.05
+QUEUE_BYTES_MIN = 16 * 1500
+"""A default queue has at least this room, because TCP sends ten segments at once when it starts."""
+
+
+def default_queue_bytes(bits_per_s: float, round_trip_s: float) -> int:
+    """Return the size of a link's queue if the user gives none.
+
+    With the product of rate and round trip, a single TCP connection keeps the link busy after a loss.
+    """
+    size = round(bits_per_s / 8 * max(round_trip_s, QUEUE_S_MIN))
+    return min(max(size, QUEUE_BYTES_MIN), QUEUE_BYTES_MAX)
+
+
+def build_impairments(link: Link, topology: Topology) -> list[PacketFault]:
+    """Return the impairments that make up a link. Raises InvalidParameter, which names the link."""
+    impairments: list[PacketFault] = []
+    try:
+        if link.mtu:
+            impairments.append(MtuLimit(link.mtu))
+        if link.loss:
+            impairments.append(Loss(link.loss))
+        if link.bits_per_s:
+            round_trip_s = topology.round_trip_s(link.source, link.destination)
+            queue_bytes = link.queue_bytes or default_queue_bytes(link.bits_per_s, round_trip_s)
+            impairments.append(Bandwidth(link.bits_per_s, queue_bytes))
+        if link.delay_s:
+            impairments.append(Delay(link.delay_s, link.jitter_s))
+    except InvalidParameter as error:
+        raise InvalidParameter(f"the link {link.route}: {error}") from None
+    return impairments
+
+
+class _SharedQueueApplier(FaultApplier):
+    """Applies a bandwidth whose queue all nodes share. Its state is the time at which the queue is empty."""
+
+    def __init__(self, fault: Fault, queues: LinkQueueTimes, place: int) -> None:
+        super().__init__(fault, 0)
+        self._queues, self._place = queues, place
+
+    def link_state(self, traffic: TrafficAttributes) -> float:
+        return self._queues[self._place]
+
+    def store_link_state(self, traffic: TrafficAttributes, state: float) -> None:
+        self._queues[self._place] = state
+
+
+@dataclass(frozen=True, slots=True)
+class NodeParts:
+    """The parts of a node that its links use."""
+
+    clock: Clock
+    """Not the clock that faults skew."""
+    rng: random.Random
+    counters: Counters
+    lateness: LatenessMeter
+    queues: LinkQueueTimes
+    frame_sent_at: Callable[[float], float]
+    """Given the current time, returns when the frame that is being forwarded left its container."""
+
+
+class LinkDirection:
+    """Applies one direction of a link to the packets that this node puts on it."""
+
+    def __init__(self, link: Link, topology: Topology, parts: NodeParts) -> None:
+        self.link, self._parts = link, parts
+        self._appliers: list[FaultApplier] = []
+        self._dropping: list[tuple[FaultApplier, DropReason]] = []
+        """The impairments for which each hit is a drop."""
+        for kind in build_impairments(link, topology):
+            lasting = Fault("link", kind, Scope(), 0.0, math.inf)
+            if isinstance(kind, Bandwidth):
+                applier: FaultApplier = _SharedQueueApplier(lasting, parts.queues, topology.links.index(link))
+            else:
+                applier = FaultApplier(lasting, 0)
+            self._appliers.append(applier)
+            if isinstance(kind, Loss | MtuLimit):
+                reason = DropReason.LINK_LOSS if isinstance(kind, Loss) else DropReason.LINK_MTU
+                self._dropping.append((applier, reason))
+        self._packets = self._bytes = self._drops = 0
+
+    def carry(self, frame: bytes, extra_bytes: int, flow: int, entered_at: float) -> TreatedParts:
+        """Return the parts of a frame that get across, each with its delay, and count the drops.
+
+        The IP packet on the link is ``extra_bytes`` longer than ``frame``. ``flow`` is the hash of its
+        connection, and the delay counts from ``entered_at``.
+        """
+        traffic = TrafficAttributes(Plane.DATA, Direction.OUTGOING, bytes=len(frame) + extra_bytes)
+        applying = [(applier, traffic) for applier in self._appliers]
+        carried, dropped = [], 0
+        for part, effect in apply_faults_to_frame(applying, frame, entered_at, self._parts.rng, flow):
+            if effect.mode is not None:
+                dropped += segment_count(part)
+                continue
+            carried.append((part, effect))
+            self._packets += segment_count(part)
+            self._bytes += _wire_bytes(part, extra_bytes)
+            if effect.delay_s > 0:
+                self._parts.lateness.record_delay(effect.delay_s, entered_at)
+        if dropped:
+            self._count_drops(dropped)
+        return carried
+
+    def _count_drops(self, dropped: int) -> None:
+        self._drops += dropped
+        for applier, reason in self._dropping:
+            if applier.hits:
+                self._parts.counters.record_drop(reason, applier.hits)
+                dropped, applier.hits = dropped - applier.hits, 0
+        if dropped:
+            self._parts.counters.record_drop(DropReason.LINK_QUEUE_FULL, dropped)
+
+    @property
+    def traffic(self) -> LinkTraffic:
+        """The counters since the node's start."""
+        return LinkTraffic(
+            source=self.link.source,
+            destination=self.link.destination,
+            packets=self._packets,
+            bytes=self._bytes,
+            drops=self._drops,
+        )
+
+
+def _wire_bytes(frame: bytes, extra_bytes: int) -> int:
+    """Return the length of a frame's IP packets. Each segment of a super-frame has its own headers."""
+    if type(frame) is not SuperFrame:
+        return len(frame) + extra_bytes
+    payload = frame.layout.payload
+    return payload + frame.segments * (len(frame) + extra_bytes - payload)
+
+
+class SiteLinks:
+    """Holds the links between a node's site and all other sites.
+
+    The constructor raises InvalidParameter if a link has an invalid value.
+    """
+
+    def __init__(self, topology: Topology, node: str, parts: NodeParts) -> None:
+        self.topology, self.parts = topology, parts
+        self.site = topology.site_of(node)
+        self._directions = {
+            (link.source, link.destination): LinkDirection(link, topology, parts)
+            for link in topology.links
+            if self.site in (link.source, link.destination)
+        }
+        self._site_of = {host: site for site, hosts in topology.sites.items() for host in hosts}
+
+    def site_of(self, host: str) -> str:
+        """Return the site of a host. An unknown peer, such as a VXLAN device of the kernel, is nearby."""
+        return self._site_of.get(host, self.site)
+
+    def link_to(self, site: str) -> LinkDirection | None:
+        """Return the link from this node's site to a site; None for its own site."""
+        return self._directions.get((self.site, site))
+
+    def link_from(self, site: str) -> LinkDirection | None:
+        """Return the link from a site to this node's site; None for its own site."""
+        return self._directions.get((site, self.site))
+
+    async def wait_for_message(self, direction: LinkDirection | None) -> None:
+        """Wait as long as a request or a response of the node itself takes on a link.
+
+        These messages are no packets. They get the mean delay, and neither load the link nor get lost.
+        """
+        if direction is not None and direction.link.delay_s:
+            await self.parts.clock.sleep(direction.link.delay_s)
+
+    def list_traffic(self) -> Iterator[LinkTraffic]:
+        """Yield the counters of the links that this node has used."""
+        for direction in self._directions.values():
+            if (traffic := direction.traffic).packets or traffic.drops:
+                yield traffic

@@ -1,0 +1,62 @@
+"""Puts a node into its site, by wrapping the interfaces through which it reaches other sites."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from shoal.kvstore.store import Store
+
+from ..config import NodeConfig
+from ..interfaces import ControlRpcTransport, Underlay
+from ..model.delays import LinkTraffic
+from .control import DistantControlTransport
+from .links import NodeParts, SiteLinks
+from .machine_link import MachineLink
+from .store import DistantStore
+from .underlay import LinkedUnderlay
+
+
+class SitePlacement:
+    """Wraps a node's interfaces with its links. In a cluster without sites, it returns them as they are."""
+
+    def __init__(self, config: NodeConfig, parts: NodeParts) -> None:
+        self._links = None if config.topology is None else SiteLinks(config.topology, config.name, parts)
+        self._underlay: LinkedUnderlay | None = None
+
+    def wrap_store(self, store: Store) -> Store:
+        """Return the swarm's store at its distance from this node."""
+        if self._links is None or self._links.site == self._links.topology.store_site:
+            return store
+        return DistantStore(store, self._links)
+
+    def wrap_control(
+        self, control: ControlRpcTransport, name_of: Callable[[str], str]
+    ) -> ControlRpcTransport:
+        """Return the calls to other nodes with their distances. ``name_of`` takes a control address."""
+        return control if self._links is None else DistantControlTransport(control, self._links, name_of)
+
+    def wrap_underlay(self, underlay: Underlay, name_of: Callable[[str], str]) -> Underlay:
+        """Return the underlay with the links in it. ``name_of`` takes an underlay address."""
+        if self._links is None:
+            return underlay
+        self._underlay = LinkedUnderlay(underlay, self._links, name_of)
+        return self._underlay
+
+    def build_machine_link(self) -> MachineLink | None:
+        """Return the link to the user's machine; None if the machine lies in this node's site."""
+        if self._links is None or self._links.site == self._links.topology.machine_site:
+            return None
+        return MachineLink(self._links)
+
+    def is_in_other_site(self, underlay_address: str) -> bool:
+        """Return whether a link lies between this node and the node at an address."""
+        return self._underlay is not None and self._underlay.is_in_other_site(underlay_address)
+
+    @property
+    def held(self) -> int:
+        """The number of datagrams that are on their way to other nodes."""
+        return 0 if self._underlay is None else self._underlay.held
+
+    def list_traffic(self) -> tuple[LinkTraffic, ...]:
+        """Return the counters of the links that this node has used."""
+        return () if self._links is None else tuple(self._links.list_traffic())

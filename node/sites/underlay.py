@@ -1,0 +1,65 @@
+"""Leads the datagrams for hosts of other sites over the links to those sites."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from ..chaos.delayed_sender import DelayedSender
+from ..chaos.underlay import ENCAPSULATION_BYTES, ESP_HEADERS_BYTES, HEADERS_BYTES
+from ..datapath.drops import DropReason
+from ..interfaces import Channel, ScheduledDeliveryUnderlay, Underlay
+from ..wire import esp, ethernet
+from ..wire.super_frame import segment_count
+from .links import SiteLinks
+
+
+class LinkedUnderlay:
+    """Wraps an underlay, and applies the links between sites at the sender.
+
+    ``name_of`` returns the name of the node at an underlay address. This is a ScheduledDeliveryUnderlay: a
+    datagram that a fault has delayed enters its link at the end of that delay.
+    """
+
+    def __init__(self, inner: Underlay, links: SiteLinks, name_of: Callable[[str], str]) -> None:
+        self._inner, self._links, self._name_of = inner, links, name_of
+        self._clock, self._counters = links.parts.clock, links.parts.counters
+        self._sender = DelayedSender(inner, self._clock, links.parts.lateness, self._count_lost)
+        self.lead_s = inner.lead_s if isinstance(inner, ScheduledDeliveryUnderlay) else 0.0
+        self.register_receiver, self.change_udp_port = inner.register_receiver, inner.change_udp_port
+
+    @property
+    def held(self) -> int:
+        """The number of datagrams that are on their way over a link."""
+        return self._sender.held
+
+    def is_in_other_site(self, address: str) -> bool:
+        """Return whether a link lies between this node and the node at an underlay address."""
+        return self._links.site_of(self._name_of(address)) != self._links.site
+
+    def send(self, channel: Channel, destination: str, flow_hash: int, datagram: bytes) -> bool:
+        if not self.is_in_other_site(destination):
+            return self._inner.send(channel, destination, flow_hash, datagram)
+        sent_at = self._links.parts.frame_sent_at(self._clock.now())
+        return self.send_at(channel, destination, flow_hash, datagram, sent_at)
+
+    def send_at(
+        self, channel: Channel, destination: str, flow_hash: int, datagram: bytes, due: float
+    ) -> bool:
+        route = channel, destination, flow_hash
+        link = self._links.link_to(self._links.site_of(self._name_of(destination)))
+        if link is None:
+            return self._sender.send_at(route, datagram, due)
+        for part, effect in link.carry(datagram, _extra_bytes(channel, datagram), flow_hash, due):
+            if not self._sender.send_at(route, part, max(due, effect.due)):
+                self._count_lost(part)
+        return True
+
+    def _count_lost(self, datagram: bytes) -> None:
+        self._counters.record_drop(DropReason.UNDERLAY_FULL, segment_count(datagram))
+
+
+def _extra_bytes(channel: Channel, datagram: bytes) -> int:
+    """Return by how much the IP packet on a real link would be longer than a datagram."""
+    if channel is Channel.CABLE:  # the hosts' LAN stands for a real network, which needs no tunnel
+        return -ENCAPSULATION_BYTES - ethernet.HEADER_BYTES
+    return ESP_HEADERS_BYTES if datagram.startswith(esp.LABEL) else HEADERS_BYTES
