@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from .faults import Fault, TrafficAttributes
+from .jitter import ConnectionJitter
 
 LINKS_MAX = 4096
 """The most links for which one fault keeps state; the oldest is evicted."""
@@ -37,7 +38,7 @@ class FaultApplier:
         """The members that the node has stopped using because of this fault."""
         self._links: dict[LinkKey, float] = {}
         """Per-link state: when the last packet is due, or whether a loss burst is in progress."""
-        self._flows: dict[tuple[LinkKey, int], tuple[float, float]] = {}
+        self._flows: dict[tuple[LinkKey, int], ConnectionJitter] = {}
 
     def count_fault_hit(self, *, is_own: bool, times: int = 1) -> None:
         """Record that the fault has taken effect ``times`` more times.
@@ -61,16 +62,13 @@ class FaultApplier:
             del self._links[next(iter(self._links))]
         self._links[link] = state
 
-    def last_delay(self, traffic: TrafficAttributes, flow: int) -> tuple[float, float] | None:
-        """Return when the latest delay of a connection began and when it ends; None if it has had none."""
-        return self._flows.get((self._link_key(traffic), flow))
-
-    def store_last_delay(self, traffic: TrafficAttributes, flow: int, start: float, due: float) -> None:
-        """Remember the latest delay of a connection, in one direction of one link."""
+    def jitter_of(self, traffic: TrafficAttributes, flow: int) -> ConnectionJitter:
+        """Return the state of a connection's jitter, in this traffic's direction on its link."""
         key = self._link_key(traffic), flow
-        if self._flows.pop(key, None) is None and len(self._flows) >= FLOWS_MAX:
+        jitter = self._flows[key] = self._flows.pop(key, None) or ConnectionJitter()
+        if len(self._flows) > FLOWS_MAX:
             del self._flows[next(iter(self._flows))]
-        self._flows[key] = start, due
+        return jitter
 
     def _link_key(self, traffic: TrafficAttributes) -> LinkKey:
         if not traffic.names:

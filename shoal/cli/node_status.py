@@ -16,15 +16,22 @@ from shoal.node.model.status import NodeStatus
 TIMEOUT_S = 1.0
 
 
-def node_statuses(entries: Sequence[NodeEntry]) -> dict[str, dict[str, Any]]:
-    """Query all nodes, and return a dict with the status of each, by node name.
+def query_statuses(entries: Sequence[NodeEntry]) -> dict[str, NodeStatus | None]:
+    """Query all nodes at once, and return their answers by name; None for a node that does not respond."""
+    return asyncio.run(_query_statuses(entries))
+
+
+def node_statuses(
+    entries: Sequence[NodeEntry], statuses: dict[str, NodeStatus | None] | None = None
+) -> dict[str, dict[str, Any]]:
+    """Return a dict with the status of each node, by name. Without ``statuses``, query the nodes first.
 
     ``role`` is the node's swarm role. ``store`` is "connected" or "away" (disconnected from etcd), and
     ``store_since_s`` says for how long. ``revision`` is the last etcd revision that the node has seen.
     ``seen_by`` lists the other nodes that consider it alive. ``open`` lists its published ports that this
     machine can reach. For a node that does not respond, only ``seen_by`` is known.
     """
-    statuses = asyncio.run(_query_statuses(entries))
+    statuses = statuses or query_statuses(entries)
     answers = {name: status for name, status in statuses.items() if status is not None}
     here = {entry.config.name for entry in entries if not entry.is_remote}
     return {

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from dataclasses import dataclass
 
 from msgspec.structs import replace
@@ -51,31 +50,12 @@ class Delay(PacketFault):
         sent_at = packet.active.sent_at(packet.now)
         start = max(sent_at, effect.due)
         if self.jitter_s:
-            due = self._draw_due_time(packet, start)
+            connection = packet.active.jitter_of(packet.traffic, packet.flow)
+            due = connection.draw_due_time(start, self.delay_s, self.jitter_s, packet.rng)
         else:
             due = packet.link_state = max(start + self.delay_s, packet.link_state)
         # Not from now: an overdue packet still needs a delay, to queue behind the packets before it.
         return effect.with_delivery_time(due, sent_at)
-
-    def _draw_due_time(self, packet: Packet, start: float) -> float:
-        """Draw a packet's delay evenly from the whole range, without letting it overtake its connection.
-
-        If packets waited for earlier packets instead, the mean would rise towards the longest delay. So while
-        an earlier packet could be overtaken, the delay makes a random step of at most the time between the
-        two. The step is reflected at the ends of the range, which keeps the distribution even.
-        """
-        shortest, longest = self.delay_s - self.jitter_s, self.delay_s + self.jitter_s
-        last_start, last_due = packet.active.last_delay(packet.traffic, packet.flow) or (-math.inf, -math.inf)
-        start = max(start, last_start)
-        gap = start - last_start
-        if start >= last_due or gap >= longest - shortest:
-            wait = packet.rng.uniform(shortest, longest)
-        else:
-            wait = last_due - last_start + packet.rng.uniform(-gap, gap)
-            wait = min(max(wait, 2 * shortest - wait), 2 * longest - wait)
-        due = max(start + wait, last_due)  # against rounding errors
-        packet.active.store_last_delay(packet.traffic, packet.flow, start, due)
-        return due
 
     def count_alike_segments(self, packet: Packet, segments: int, size: int) -> int:
         return segments

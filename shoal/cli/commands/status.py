@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from shoal.advice.suggestions import docker_env_command, suggested_command
-from shoal.cli import service_status
+from shoal.cli import service_status, site_status
 from shoal.cli.output import build_table, json_option, name_option, print_json, print_next_step, print_table
 from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.record import NodeEntry, require_cluster, stopped_advice
@@ -38,13 +38,14 @@ COLUMNS = (
 
 def gather_status(name: str) -> dict[str, Any]:
     """Query a cluster's nodes, services and open ports, and return the data for `shoal status --json`."""
-    from shoal.cli.node_status import node_statuses
+    from shoal.cli.node_status import node_statuses, query_statuses
 
     cluster = require_cluster(name)
     with ThreadPoolExecutor(max_workers=16) as pool:
         nodes = list(pool.map(_query_node, cluster.nodes))
     open_ports: list[dict[str, Any]] = []
-    for node, view in zip(nodes, node_statuses(cluster.nodes).values(), strict=True):
+    statuses = query_statuses(cluster.nodes)
+    for node, view in zip(nodes, node_statuses(cluster.nodes, statuses).values(), strict=True):
         open_ports += view.pop("open")
         node["ineffective_changes"] = view.pop("ineffective_changes", [])
         node["fast_path"] = view.pop("fast_path")
@@ -56,6 +57,7 @@ def gather_status(name: str) -> dict[str, Any]:
         "nodes": nodes,
         "services": service_status.fetch_services(_manager_clients(cluster.nodes, nodes)),
         "open": sorted(open_ports, key=lambda port: (port["port"], port["address"], port["protocol"])),
+        **site_status.sites_json(cluster.nodes[0].config.topology, filter(None, statuses.values())),
     }
 
 
@@ -169,10 +171,14 @@ def render_status(gathered: dict[str, Any]) -> Group:
     from rich.console import Group
 
     parts: list[Table | str] = [build_table(COLUMNS, _node_rows(gathered), GAP)]
+    for columns, rows in site_status.site_tables(gathered):
+        parts += ["", build_table(columns, rows, GAP)]
     if services := gathered["services"]:
         parts += ["", build_table(service_status.COLUMNS, service_status.service_table_rows(services), GAP)]
     if lines := format_published_port_lines(gathered):
         parts += ["", OPEN, *lines]
+    if lines := list(site_status.describe_lateness(gathered)):
+        parts += ["", *lines]
     return Group(*parts)
 
 
@@ -180,7 +186,7 @@ def render_status(gathered: dict[str, Any]) -> Group:
 @name_option
 @json_option
 def command(name: str, as_json: bool) -> None:
-    """Show the hosts of a cluster, and the services of its swarm.
+    """Show the hosts and sites of a cluster, and the services of its swarm.
 
     STORE is the latest etcd revision that the host has seen. SEEN BY is how many other hosts see it
     alive. RUNNING counts the containers of a host, and the tasks of a service. An asterisk marks the host
@@ -198,6 +204,9 @@ def command(name: str, as_json: bool) -> None:
         click.echo(f"Cluster {name} is stopped: {stopped_advice(require_cluster(name))}.")
         return
     print_table(COLUMNS, _node_rows(gathered), GAP)
+    for columns, rows in site_status.site_tables(gathered):
+        click.echo()
+        print_table(columns, rows, GAP)
     if services := gathered["services"]:
         click.echo()
         print_table(service_status.COLUMNS, service_status.service_table_rows(services), GAP)
@@ -207,7 +216,7 @@ def command(name: str, as_json: bool) -> None:
     for node in nodes:
         for change in node["ineffective_changes"]:
             click.echo(f"Warning: on {node['name']}, {change}")
-    for line in describe_fast_path(gathered):
+    for line in (*describe_fast_path(gathered), *site_status.describe_lateness(gathered)):
         click.echo(line)
     if any(node["current"] for node in nodes):
         click.echo("* Docker commands in this terminal go to this host.", err=True)

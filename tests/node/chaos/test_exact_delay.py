@@ -19,7 +19,12 @@ from tests.shoal.simulator.play import play, settle
 
 @pytest.mark.parametrize(
     ("delay_s", "age_s", "leaves_s", "due_s"),
-    [(0.05, 0.0, 0.049, 0.05), (0.05, 0.01, 0.039, 0.04), (0.001, 0.0002, 0, 0.0008), (0.001, 0.01, 0, 0)],
+    [
+        (0.05, 0.0, 0.049, 0.05),
+        (0.05, 0.01, 0.039, 0.04),
+        (0.001, 0.0002, 0, 0.0008),
+        (0.001, 0.01, 0, -0.009),
+    ],
 )
 def test_a_delay_counts_from_the_container_and_ends_at_the_receiver(delay_s, age_s, leaves_s, due_s) -> None:
     async def scenario(world: World) -> None:

@@ -46,7 +46,7 @@ class Measured:
 
 @dataclass(frozen=True)
 class Row:
-    """The ratio of the figure ``value`` to ``baseline``, with ``least`` or ``most`` as its target."""
+    """The ratio of the figure ``value`` to ``baseline``, with ``least``, ``most`` or both as its target."""
 
     what: str
     unit: str
@@ -57,6 +57,8 @@ class Row:
 
     @property
     def target(self) -> str:
+        if math.isfinite(self.least) and math.isfinite(self.most):
+            return f"{self.least:g} to {self.most:g}"
         if math.isfinite(self.least):
             return f"at least {number(self.least)}"
         return f"at most {number(self.most)}" if math.isfinite(self.most) else ""
