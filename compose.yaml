@@ -118,6 +118,7 @@ services:
     environment:
       <<: *passed-on
       FAST_PATH: ${FAST_PATH:-1}
+      SITES: ${SITES:-} # a file in your folder, as for `shoal up --sites`; NODES must be the number of its hosts
       SHOAL_NODE_CLUSTER: ${COMPOSE_PROJECT_NAME}
       SHOAL_NODE_STORE: '["shoal-store:2379"]'
       SHOAL_NODE_BROKER: /run/shoal/broker/mqtt.sock

@@ -151,7 +151,7 @@ def pytest_configure(config: pytest.Config) -> None:
     _patch_getoption_defaults(config)
     config.pluginmanager.register(_UndecidedExitCodePlugin())
     config.pluginmanager.register(UnreadFailuresPlugin())
-    config.addinivalue_line("markers", "swarm(nodes=3): how many hosts the fixture swarm has")
+    config.addinivalue_line("markers", "swarm(nodes=3, sites=...): the hosts of the fixture swarm")
     if config.getoption("shoal_seeds", "0") != "0":
         _selected_seeds(config)  # during collection, a wrong value would be an error of each test file
 
@@ -235,6 +235,8 @@ def swarm(request: pytest.FixtureRequest, swarm_seed: int) -> Iterator[Swarm]:
 
     marker = request.node.get_closest_marker(FIXTURE)
     options = dict(marker.kwargs) if marker is not None else {}
+    if table := options.get("round_trips"):
+        options["round_trips"] = request.path.parent / table
     begin = shoal.live if request.config.getoption("shoal_live", False) else shoal.simulated
     with ExitStack() as opened, begin(seed=swarm_seed, **options) as swarm:
         request.node.stash[SWARM] = swarm
@@ -316,11 +318,11 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
     try:
         yield
     except AssertionError as error:
-        swarm = item.stash.get(SWARM, None)
-        if (
-            swarm is not None
-            and (blamed := swarm._session.as_undecided_if_environment_at_fault(error)) is not error
-        ):
+        if (swarm := item.stash.get(SWARM, None)) is None:
+            raise
+        for note in swarm._session.read_lateness():  # the assertion may be about a time
+            error.add_note(note)
+        if (blamed := swarm._session.as_undecided_if_environment_at_fault(error)) is not error:
             raise blamed from error
         raise
     if (swarm := item.stash.get(SWARM, None)) is not None:

@@ -30,7 +30,7 @@ from shoal.cli.output import (
     print_next_step,
     warn_of_slow_path,
 )
-from shoal.cli.parameter_types import BANDWIDTH, BYTES, CONTAINER, FRACTION, NODE, SPAN, TIME
+from shoal.cli.parameter_types import BANDWIDTH, BYTES, CONTAINER, FRACTION, NODE_OR_SITE, SPAN, TIME
 from shoal.cluster.engine_client import (
     EngineApiError,
     EngineClient,
@@ -48,6 +48,7 @@ from shoal.node.swarm.address_book import LAN
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep
 from shoal.scenario.schema.injections import fault_injection_requests, node_groups_of
+from shoal.scenario.schema.site_members import describe_outsiders, site_names, with_site_members
 from shoal.scenario.schema.step import ChaosCliParameter, ChaosCommand, FaultStep
 from shoal.scenario.schema.values import Seconds
 
@@ -120,7 +121,13 @@ def fault_scope_options(
     many = functools.partial(click.option, multiple=True)
     options: list[Callable[[Any], Any]] = [duration_option, name_option, json_option]
     if on:
-        options.append(many("--on", type=NODE, help="Inject the fault only on these hosts.  [default: all]"))
+        options.append(
+            many(
+                "--on",
+                type=NODE_OR_SITE,
+                help="Inject the fault only on these hosts or sites.  [default: all]",
+            )
+        )
     if wire:
         planes = click.Choice([plane.value for plane in kind.planes if plane is not Plane.BALANCERS])
         usual = f"Affect only this kind of traffic.  [default: {', '.join(default_planes(kind))}]"
@@ -156,8 +163,8 @@ def fault_scope_options(
             many(
                 "--peer",
                 "peers",
-                type=NODE,
-                help="Affect only traffic between the --on hosts and these hosts.  [default: all]",
+                type=NODE_OR_SITE,
+                help="Affect only traffic between the --on hosts and these hosts or sites.  [default: all]",
             ),
             click.option("--direction", type=ways, default="both", show_default=True, help=only),
         ]
@@ -198,7 +205,9 @@ def inject_and_print_fault(
     cluster = require_running_cluster(name)
     entries = running_nodes(cluster)
     step, spared = expand_compose_service_names(step, entries)
+    description, step = describe_step(step), aim_at_site_members(cluster, step)
     node_injections = _plan_injections(cluster, entries, step)
+    outsiders = describe_outsiders(node_groups_of(step), cluster.topology)
     # Clock skew still affects the host, even though its real programs keep the right time.
     identity, unreached = _inject_on_all_nodes(
         entries, node_injections, may_miss=isinstance(step, ClockSkewStep)
@@ -210,13 +219,14 @@ def inject_and_print_fault(
         *_wrong_vxlan_port_warnings(entries, step),
         *_no_target_warnings(entries, step, node_injections),
     ]
-    description = describe_step(step)
     if as_json:
         nodes = [node for node, _ in node_injections]
         print_json({"id": identity, "nodes": nodes, "what": description, "warnings": warnings})
         return
     description = f"only for the hosts' own leases and timers, {description}" if unreached else description
     click.echo(f"{description[0].upper()}{description[1:]} (fault {identity}).", err=True)
+    if outsiders:
+        click.echo(f"{outsiders[0].upper()}{outsiders[1:]}.", err=True)
     for message in filter(None, (note, *warnings)):
         click.echo(message, err=True)
     if any({Plane.DATA, Plane.CONTAINERS} & {*injection.scope.planes} for _, injection in node_injections):
@@ -224,6 +234,19 @@ def inject_and_print_fault(
         warn_of_slow_path(cluster, is_plain_loss=is_plain)
     command, why = after or ("chaos heal", "to end it now; it also ends by itself")
     print_next_step(command if command.startswith("docker ") else suggested_command(command, name), why)
+
+
+def aim_at_site_members(cluster: Cluster, step: FaultStep) -> FaultStep:
+    """Check the hosts that a fault names, and replace its sites by their members. Raises ClusterError."""
+    sites = site_names(cluster.topology)
+    for node in (name for side in node_groups_of(step) for name in side if name not in sites):
+        entry = cluster.node_by_name(node)
+        if node in step.on and (not entry.is_alive or entry.is_paused):
+            raise ClusterError(entry.why_not_running())
+    try:
+        return with_site_members(step, cluster.topology)
+    except InvalidParameter as error:
+        raise ClusterError(str(error)) from None
 
 
 def running_nodes(cluster: Cluster) -> list[NodeEntry]:
@@ -250,12 +273,6 @@ def _plan_injections(
     cluster: Cluster, entries: list[NodeEntry], step: FaultStep
 ) -> list[tuple[str, FaultInjectionRequest]]:
     able = [entry.config.name for entry in entries]
-    groups = step.groups if isinstance(step, PartitionStep) else ()
-    for node in (*step.on, *step.peers, *(node for group in groups for node in group)):
-        cluster.node_by_name(node)
-    for node in step.on:
-        if node not in able:
-            raise ClusterError(cluster.node_by_name(node).why_not_running())
     try:
         node_injections = list(
             fault_injection_requests(step, able, _possible_hosts_by_container(cluster, entries, step))

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -13,12 +11,7 @@ from click.shell_completion import CompletionItem
 from shoal.advice.suggestions import DEFAULT_CLUSTER
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, cluster_names, load
 from shoal.node.model.times import parse_duration
-
-_PERCENT = re.compile(r"(\d+(?:\.\d+)?)%")
-_RATE = re.compile(r"(\d+(?:\.\d+)?)([kmg]?)(?:bit)?(?:/s)?", re.IGNORECASE)
-_BYTES = re.compile(r"(\d+)([km]?)b?", re.IGNORECASE)
-_DECIMAL = {"": 1, "k": 10**3, "m": 10**6, "g": 10**9}
-_BINARY = {"": 1, "k": 1 << 10, "m": 1 << 20}
+from shoal.scenario.schema import values
 
 if TYPE_CHECKING:
     ParamType = click.ParamType[Any]
@@ -54,30 +47,18 @@ def _parse_seconds(text: str) -> float:
 
 
 def _parse_fraction(text: str) -> float:
-    percent = _PERCENT.fullmatch(text)
-    value = float(percent[1]) / 100 if percent is not None else float(text)
-    if not 0 < value <= 1:
+    value = values.parse_fraction(text)
+    if not value:
         raise ValueError
     return value
-
-
-def _parse_with_unit_prefix(pattern: re.Pattern[str], prefixes: dict[str, int], text: str) -> float:
-    match = pattern.fullmatch(text)
-    if match is None:
-        raise ValueError
-    return float(match[1]) * prefixes[match[2].lower()]
 
 
 TIME = QuantityParam("time", _parse_seconds, "write 250ms, 10s, 2m or 1h")
 SPAN = QuantityParam("time", parse_duration, "write a number and a unit, as in 50ms or 2s")
 """A duration whose unit is required, because people often mean milliseconds by a bare number."""
 FRACTION = QuantityParam("fraction", _parse_fraction, "write 10% or 0.1, above 0 and at most 100%")
-BANDWIDTH = QuantityParam(
-    "bandwidth", partial(_parse_with_unit_prefix, _RATE, _DECIMAL), "write 512kbit, 10mbit or 1gbit"
-)
-BYTES = QuantityParam(
-    "number of bytes", partial(_parse_with_unit_prefix, _BYTES, _BINARY), "write 1400 or 256k"
-)
+BANDWIDTH = QuantityParam("bandwidth", values.parse_bandwidth, values.BANDWIDTH_HINT)
+BYTES = QuantityParam("number of bytes", values.parse_bytes, values.BYTES_HINT)
 
 
 class _TabCompletedNameParam(ParamType):
@@ -109,6 +90,12 @@ def _cluster_nodes(ctx: click.Context) -> list[NodeEntry]:
     return cluster.nodes if cluster is not None else []
 
 
+def _host_and_site_names(ctx: click.Context) -> list[str]:
+    configs = [entry.config for entry in _cluster_nodes(ctx)]
+    sites = {site: None for config in configs if config.topology for site in config.topology.sites}
+    return [*(config.name for config in configs), *sites]
+
+
 def _container_names(ctx: click.Context) -> list[str]:
     from shoal.cluster.engine_client import container_name_from_list_entry, list_node_containers
 
@@ -122,4 +109,5 @@ def _container_names(ctx: click.Context) -> list[str]:
 
 CLUSTER = _TabCompletedNameParam(lambda _: cluster_names())
 NODE = _TabCompletedNameParam(lambda ctx: [entry.config.name for entry in _cluster_nodes(ctx)])
+NODE_OR_SITE = _TabCompletedNameParam(_host_and_site_names)
 CONTAINER = _TabCompletedNameParam(_container_names)

@@ -104,7 +104,7 @@ class ResultWriter:
 
     def save_scenario(self, scenario: Scenario, file: Path, *, is_compact: bool = False) -> str | None:
         """Save a scenario without its secrets. Return the file's text, or None if it cannot be written."""
-        from shoal.scenario.files.load import with_relative_folders
+        from shoal.scenario.files.paths import with_relative_folders
         from shoal.scenario.files.secret_references import with_secret_references
         from shoal.scenario.files.write import scenario_to_yaml
 

@@ -216,9 +216,11 @@ def add_nodes(options: ClusterOptions, given: Collection[str]) -> Cluster:
     with claim_cluster_name(name):
         running = require_running_cluster(name)
         count = len(running.nodes)
-        if "nodes" not in given or options.nodes == count or running.is_remote:
+        if "nodes" not in given or running.is_remote or (options.nodes == count and "sites" not in given):
             raise _already_running(running)
         planned = stored_options.apply_options(running, options, given)
+        if options.nodes == count:
+            raise _already_running(running)
         if changed := stored_options.changed_settings(running, planned):
             raise ClusterError(
                 f'cluster "{name}" is already running, so {", ".join(changed)} cannot change: '

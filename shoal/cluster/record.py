@@ -43,6 +43,7 @@ from shoal.cluster.processes import ProcessIdentity, current_boot_id, is_process
 from shoal.decoding import prepared
 from shoal.machine import durable_files
 from shoal.node.config import NodeConfig
+from shoal.node.topology import Topology
 from shoal.versions.stored_formats import CLUSTER, UnknownFormat
 
 BLOCKS_MAX = 250
@@ -74,6 +75,8 @@ class NoSuchNode(ClusterError):
 
     def __init__(self, cluster: Cluster, name: str) -> None:
         names = ", ".join(entry.config.name for entry in cluster.nodes)
+        if cluster.topology is not None:
+            names += f", in the sites {', '.join(cluster.topology.sites)}"
         super().__init__(f'cluster "{cluster.name}" has no host "{name}": it has {names}')
         self.cluster, self.name = cluster, name
 
@@ -200,6 +203,11 @@ class Cluster(msgspec.Struct, kw_only=True):
         if self.is_remote or is_process_alive(self.supervisor) or any(node.is_alive for node in self.nodes):
             return False
         return not is_cluster_directory_locked(self.directory)
+
+    @property
+    def topology(self) -> Topology | None:
+        """The cluster's sites and links, if it has any."""
+        return next((entry.config.topology for entry in self.nodes if entry.config.topology), None)
 
     @property
     def manager_count(self) -> int:

@@ -11,6 +11,7 @@ from shoal.cluster import layout
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry
 from shoal.node.config import ConfigError, NodeConfig
+from shoal.node.topology import Topology
 from shoal.scenario.files.node_settings import has_internet
 
 FIXED_SETTINGS = (
@@ -35,7 +36,8 @@ def apply_options(stored: Cluster, options: ClusterOptions, given: Collection[st
 
     ``given`` names the fields of ``options`` that the user has set. The other fields keep their stored value.
     """
-    layout.build_node_entries(options, 0)  # what is invalid for a new cluster is invalid here, too
+    as_new = layout.build_node_entries(options, 0)  # what is invalid for a new cluster is invalid here, too
+    _check_sites(stored, as_new[0].config.topology, options.nodes if "nodes" in given else 0)
     _check_shape(stored, options, given)
     settings: dict[str, object] = {}
     if stored.is_stopped and not stored.is_simulated:
@@ -66,6 +68,30 @@ def changed_settings(stored: Cluster, planned: Cluster) -> dict[str, object]:
         stored = layout.move_to_block(stored, planned.block)
     before, after = asdict(stored.nodes[0].config), asdict(planned.nodes[0].config)
     return {key: value for key, value in after.items() if value != before[key] and key != "neighbors"}
+
+
+def _check_sites(stored: Cluster, wanted: Topology | None, hosts: int) -> None:
+    """Raise ClusterError if the cluster cannot get these sites, or would have hosts in no site."""
+    name, present = stored.name, stored.topology
+    if wanted is None and present is not None and hosts > len(stored.nodes):
+        remedy = (
+            f'stop it with "{suggested_command("stop", name)}", and resume it with --sites and more hosts'
+        )
+        raise ClusterError(
+            f'cluster "{name}" has sites, and --hosts does not say where new hosts lie: '
+            f"{'start another simulated cluster with --name' if stored.is_simulated else remedy}"
+        )
+    if wanted is None or wanted == present:
+        return
+    if stored.is_simulated:
+        raise contradiction(name, "is simulated, and cannot change its sites or links", "--sites")
+    if lacking := [entry.config.name for entry in stored.nodes if not wanted.site_of(entry.config.name)]:
+        raise contradiction(name, f"has {lacking[0]}, which lies in none of these sites", "--sites")
+    if not stored.is_stopped:
+        raise ClusterError(
+            f'cluster "{name}" is already running, so its sites and links cannot change: '
+            f'first stop it with "{suggested_command("stop", name)}"'
+        )
 
 
 def _check_shape(stored: Cluster, options: ClusterOptions, given: Collection[str]) -> None:

@@ -24,6 +24,7 @@ from shoal.scenario.observers.expectations import FailedProbe
 from shoal.scenario.observers.invariant_runner import INTERVAL_S
 from shoal.scenario.play.sequence import execute_steps_and_judge
 from shoal.scenario.schema.model import Scenario, fault_duration_of
+from shoal.scenario.schema.topology import node_settings_of
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.testbed import Testbed
 from shoal.simulator.stub_gaps import REMEDY
@@ -39,7 +40,7 @@ def initial_cluster_state(lab: Lab, seed: int) -> InitialState:
     return InitialState(
         seed=seed,
         nodes=cluster.nodes,
-        settings=cluster.settings,
+        settings=node_settings_of(cluster),
         set_up=scenario_to_yaml(cluster),
         is_sealed=True,
     )

@@ -25,11 +25,15 @@ from shoal.maelstrom import steps
 from shoal.maelstrom.adversary import POINT_KINDS
 from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.node.text import TextDecodeError, decode_text
-from shoal.scenario.files.load import ScenarioError, convert_and_validate, parse_yaml
+from shoal.scenario.files.load import ScenarioError, convert_and_validate, parse_yaml, raise_first_problem
 from shoal.scenario.files.node_settings import announce_settings
+from shoal.scenario.files.round_trips import TableError
+from shoal.scenario.files.sites import complete_sites, read_table_in
 from shoal.scenario.files.yaml12 import EXPANDED_BYTES_MAX
 from shoal.scenario.invariants.catalogue import KINDS
 from shoal.scenario.schema.programs import node_names
+from shoal.scenario.schema.site_members import takes_sites
+from shoal.scenario.schema.topology import InvalidSites
 from shoal.scenario.validation import limits
 from shoal.scenario.validation import problems as validation
 from shoal.scenario.validation.problems import Problem
@@ -51,6 +55,8 @@ class LabFile:
     text: str
     rules: str = ""
     """The text of its rules.py, if it has one."""
+    round_trips: str = ""
+    """The text of its cluster's table of round trips, if it has one."""
 
     def placeholder_values(self, seed: int) -> dict[str, str]:
         """Return a seed's random value for each placeholder in the `vary` section of lab.yaml.
@@ -109,7 +115,25 @@ def find(name: str) -> Path:
 def load(folder: Path) -> LabFile:
     """Read the lab in a folder. Raises LabError, OSError."""
     rules = read_text(folder / RULES) if (folder / RULES).exists() else ""
-    return LabFile(folder.name, read_text(folder / FILE), rules)
+    text = read_text(folder / FILE)
+    return LabFile(folder.name, text, rules, _read_round_trips(folder, text))
+
+
+def _read_round_trips(folder: Path, text: str) -> str:
+    """Return the text of the table that a lab's cluster names, or "". Raises LabError."""
+    try:
+        value, _ = parse_yaml(text, FILE) if "round_trips" in text else (None, None)
+    except ScenarioError:
+        return ""  # parsing the lab reports it
+    match value:
+        case {"cluster": {"round_trips": str(name)}} if name:
+            if not (folder / name).resolve().is_relative_to(folder.resolve()):
+                raise LabError(f"{folder.name}: put the table {name} into the lab's folder")
+            try:
+                return read_table_in(folder, name)
+            except TableError as error:
+                raise LabError(f"{folder.name}: {error}") from None
+    return ""
 
 
 def read_text(path: Path) -> str:
@@ -130,16 +154,22 @@ def _parse_lab(file: LabFile, seed: int) -> Lab:
     problems = partial(_find_lab_definition_errors, functions=defined_function_names(file.rules, file.name))
     try:
         value, positions = parse_yaml(file.fill_placeholders(file.text, seed), name)
-        convert_and_validate(
-            _filter_variants_and_add_defaults(value, lambda word: True), positions, name, Lab, problems
-        )
-        lab = convert_and_validate(
-            _filter_variants_and_add_defaults(value, lambda word: word in drawn),
-            positions,
-            name,
-            Lab,
-            _find_cluster_section_errors,
-        )
+
+        def convert(is_drawn: Callable[[str], bool], check: Callable[[Lab], Iterator[Problem]]) -> Lab:
+            tailored = _filter_variants_and_add_defaults(value, is_drawn)
+            lab = convert_and_validate(tailored, positions, name, Lab, lambda _: ())
+            try:
+                if lab.cluster is not None:
+                    has_nodes = "nodes" in tailored["cluster"]
+                    cluster = complete_sites(lab.cluster, lambda _: file.round_trips, has_nodes=has_nodes)
+                    lab = replace(lab, cluster=cluster)
+            except InvalidSites as error:
+                raise_first_problem([(("cluster", *error.key), str(error))], name, positions)
+            raise_first_problem(check(lab), name, positions)
+            return lab
+
+        convert(lambda word: True, problems)
+        lab = convert(lambda word: word in drawn, _find_cluster_section_errors)
         if lab.cluster is not None:
             _announce_settings_once(name, tuple(lab.cluster.settings.items()))
         runs: dict[str, LabRunConfig] = {
@@ -274,7 +304,13 @@ def _find_check_condition_errors(lab: Lab, condition: Condition) -> Iterator[str
         yield "inspect names one container, network or service"
     if lab.cluster is None and not (condition.run or condition.fact):
         yield "this condition needs a lab with a cluster"
-    hosts = [node for step in condition.steps for _, node in validation.nodes_named_in_step(step)]
+    sites = lab.cluster.sites if lab.cluster else {}
+    hosts = [
+        node
+        for step in condition.steps
+        for _, node in validation.nodes_named_in_step(step)
+        if not (node in sites and takes_sites(step))
+    ]
     known_hosts: list[str] = []
     if lab.cluster:
         known_hosts = list(node_names(lab.cluster))

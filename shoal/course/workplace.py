@@ -38,6 +38,7 @@ from shoal.course.students import (
 from shoal.course.submissions import STARTERS, read_student_work, write_files
 from shoal.machine import durable_files
 from shoal.scenario.play.sequence import set_up_and_execute_steps
+from shoal.scenario.schema.topology import node_settings_of
 from shoal.scenario.worlds.testbed import StepFailed
 from shoal.versions.stored_formats import WORKPLACE, UnknownFormat
 
@@ -188,7 +189,8 @@ class StudentLabFolder:
             lifecycle.delete(name)
         if is_live:
             lifecycle.start(
-                ClusterOptions(name, lab.cluster.nodes, settings=lab.cluster.settings), lambda _: None
+                ClusterOptions(name, lab.cluster.nodes, settings=node_settings_of(lab.cluster)),
+                lambda _: None,
             )
             try:
                 asyncio.run(_prepare_live_cluster(name, lab))

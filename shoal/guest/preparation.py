@@ -39,7 +39,7 @@ from shoal.guest.progress import Progress
 from shoal.node.edge.builtin_images.interpreter import probe_interpreter
 from shoal.scenario.compose.portable import folder_independent_config, project_prefixed_name_pattern
 from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.files.load import map_folder_paths
+from shoal.scenario.files.paths import map_folder_paths
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.play.deployment import deployment_only_scenario
 from shoal.scenario.schema.injections import has_call_faults

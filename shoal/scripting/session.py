@@ -27,7 +27,8 @@ from shoal.scenario.checks.evidence import Check
 from shoal.scenario.compose.replicas import expand_replicas_in_step, replicas_of
 from shoal.scenario.docker.client import error_message, ok
 from shoal.scenario.docker.commands import NO_RESULT
-from shoal.scenario.files.load import explain_error, explain_step_error, parse_seconds, with_absolute_folders
+from shoal.scenario.files.load import explain_error, explain_step_error, parse_seconds
+from shoal.scenario.files.paths import with_absolute_folders
 from shoal.scenario.play.background import is_background_step
 from shoal.scenario.play.run import Run
 from shoal.scenario.results.result import StepResult
@@ -36,6 +37,7 @@ from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.model import AnyStep
 from shoal.scenario.schema.programs import all_programs, is_python
 from shoal.scenario.schema.roles import roles_of, step_role_problems
+from shoal.scenario.schema.site_members import site_names, steps_for_hosts, takes_sites
 from shoal.scenario.schema.targets import are_simultaneous, has_several_targets, split_by_target
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.validation.faults import step_problems
@@ -167,6 +169,11 @@ class ScriptSession:
             self.run.check_and_build_result(leave_out=leave_out), ignores_crashes=True
         ).verdict
 
+    def read_lateness(self) -> tuple[str, ...]:
+        """Return a note if Shoal has so far delivered delayed packets noticeably late."""
+        self.wait_for(self.run.lateness.read_all(), ignores_crashes=True)
+        return self.run.lateness.notes
+
     # -- steps and requests -----------------------------------------------------------------------
 
     def do(self, action: str, options: dict[str, Any]) -> str:
@@ -175,7 +182,8 @@ class ScriptSession:
         Raises ValueError for an invalid step. A step that fails raises Refused, Undecided, TimeoutError or
         AssertionError.
         """
-        steps = expand_replicas_in_step(_build_step(action, options), replicas_of(self.docker.containers))
+        built, replicas = _build_step(action, options), replicas_of(self.docker.containers)
+        steps = [each for step in self._for_hosts(built) for each in expand_replicas_in_step(step, replicas)]
         step = steps[0]
         if model.is_local_exec_step(step):
             raise ValueError("exec: local is for scenario files; a script can use subprocess.run")
@@ -188,6 +196,12 @@ class ScriptSession:
         if isinstance(step, model.ExpectStep):
             raise_first_validation_error(action, (reason for _, reason in expectation_problems(step)))
         return "".join(self.play(step, is_listed=not isinstance(step, model.WaitStep)) for step in steps)
+
+    def _for_hosts(self, step: AnyStep) -> list[AnyStep]:
+        try:
+            return steps_for_hosts(step, self.testbed.topology)
+        except NodeError as error:
+            raise ValueError(str(error)) from None
 
     def play(self, step: AnyStep, *, is_listed: bool = True) -> str:
         """Run a scenario step, and return its output.
@@ -262,7 +276,10 @@ class ScriptSession:
 
     def _validate_step(self, step: AnyStep) -> AnyStep:
         """Validate a step against the current state, and return it with absolute folder paths."""
-        check_hosts_exist([name for _, name in nodes_named_in_step(step)], self.testbed.node_names())
+        sites = site_names(self.testbed.topology) if takes_sites(step) else ()
+        check_hosts_exist(
+            [name for _, name in nodes_named_in_step(step)], (*self.testbed.node_names(), *sites)
+        )
         alone = model.Scenario(title="", timeline=(step,))
         if self.testbed.world == "simulated":
             _check_simulator_supports_step(self, alone)
@@ -332,13 +349,13 @@ def _check_simulator_supports_step(session: ScriptSession, alone: model.Scenario
             raise session.as_undecided_if_environment_at_fault(Refused(missing), facts)
         if need.feature in (EngineFeature.IMAGE, EngineFeature.VERSION):
             session.note(need.reason)
-            warn_of_stub_program(f"{need.reason}: for the real image instead of a stub, {instead}")
+            warn_without_raising(f"{need.reason}: for the real image instead of a stub, {instead}")
 
 
-def warn_of_stub_program(text: str) -> None:
-    """Warn that the simulator uses a stub in place of a real program.
+def warn_without_raising(text: str) -> None:
+    """Warn of something that is no mistake of the script, such as a stub in place of a real program.
 
-    A script may intend that, so the warning never becomes an exception, even with `-W error`.
+    The warning never becomes an exception, even with `-W error`.
     """
     with warnings.catch_warnings(action="always"):
         warnings.warn(text, stacklevel=1)

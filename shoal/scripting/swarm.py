@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 from shoal.judge.verdict import Verdict
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.schema.model import HealStep
+from shoal.scenario.schema.site_members import all_others
 from shoal.scenario.schema.values import Seconds
 from shoal.scripting.container import Container
 from shoal.scripting.logs import LogLine
@@ -38,6 +39,12 @@ class Swarm(ComposeAndTrafficMixin):
     def hosts(self) -> tuple[str, ...]:
         """The names of all hosts, including hosts that are down."""
         return self._session.testbed.node_names()
+
+    @property
+    def sites(self) -> Mapping[str, tuple[str, ...]]:
+        """The hosts of each site; empty if the swarm has no sites."""
+        topology = self._session.testbed.topology
+        return {} if topology is None else dict(topology.sites)
 
     @property
     def is_simulated(self) -> bool:
@@ -141,10 +148,11 @@ class Swarm(ComposeAndTrafficMixin):
     def partition(self, *groups: Sequence[str], seconds: float) -> None:
         """Cut groups of hosts off from each other for ``seconds``.
 
-        A single group is cut off from all other hosts.
+        A group is a list of hosts and sites, or one name. A single group is cut off from all other hosts.
         """
-        rest = [host for host in self.hosts if host not in groups[0]] if len(groups) == 1 else []
-        self.do("partition", groups=[*groups, rest] if rest else groups, seconds=seconds)
+        sides = [[group] if isinstance(group, str) else group for group in groups]
+        rest = all_others(sides[0], self.hosts, self._session.testbed.topology) if len(sides) == 1 else ()
+        self.do("partition", groups=[*sides, rest] if rest else sides, seconds=seconds)
 
     def do(self, action: str, *, seconds: float | None = None, **options: Any) -> str:
         """Run any step of the scenario language: a fault, or a user's action.
@@ -176,13 +184,13 @@ class Swarm(ComposeAndTrafficMixin):
         self._session.play(HealStep(at=Seconds()), is_listed=False)
 
     def kill(self, host: str) -> None:
-        """Kill a host at once, as a power cut does."""
+        """Kill a host, or all hosts of a site, at once, as a power cut does."""
         self.do("kill", node=host)
 
     def start(self, host: str) -> None:
-        """Start a host that was killed."""
+        """Start a host or a site that was killed."""
         self.do("start", node=host)
 
     def pause(self, host: str, *, seconds: float) -> None:
-        """Freeze a host for some seconds."""
+        """Freeze a host or a site for some seconds."""
         self.do("pause", node=host, seconds=seconds)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +16,7 @@ from msgspec.structs import replace
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.ownership import reserve_temporary_cluster_name
+from shoal.cluster.record import require_running_cluster
 from shoal.cluster.testbed.compose.runner import read_model
 from shoal.cluster.testbed.play import play as play_live
 from shoal.cluster.testbed.testbed import LiveTestbed
@@ -25,13 +28,16 @@ from shoal.judge.verdict import Verdict
 from shoal.masking.known import known_secrets
 from shoal.scenario.checks.idle_faults import check_faults_had_effect
 from shoal.scenario.files.load import load
+from shoal.scenario.files.sites import complete_sites, read_table_in
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import ALLOWANCES, Scenario
+from shoal.scenario.schema.sites import SITE_KEYS
+from shoal.scenario.schema.topology import InvalidSites, node_settings_of, topology_of
 from shoal.scripting.session import (
     ScriptSession,
     build_partial_scenario,
     check_no_running_event_loop,
-    warn_of_stub_program,
+    warn_without_raising,
 )
 from shoal.scripting.swarm import Swarm
 from shoal.scripting.unread_failures import UNREAD
@@ -45,7 +51,7 @@ from shoal.simulator.testbed import open_simulation
 
 @contextmanager
 def simulated(
-    nodes: int = 3,
+    nodes: int | None = None,
     seed: int = 0,
     settings: Mapping[str, str] | None = None,
     *,
@@ -59,7 +65,8 @@ def simulated(
     ``settings`` are settings of every node (`python -m shoal.node --help`), such as ``{"lease_s": "2"}``.
     With ``formed=False`` the hosts belong to no swarm, until the script sends the requests of
     `docker swarm init` and `join`. ``recovery`` (in seconds) and the ``checks`` settle, may_crash, may_exit,
-    may_panic and may_stay_down mean the same as these keys in a scenario file.
+    may_panic and may_stay_down mean the same as these keys in a scenario file. So do sites, round_trips,
+    links, machine_site and etcd_site. Without ``nodes`` or sites, the swarm has three hosts.
 
     Leaving the block raises AssertionError if the swarm's verdict is "failed", and Undecided if it is
     "undecided". A fault that had no effect gives only a UserWarning. For a failed workload, see
@@ -79,11 +86,14 @@ def simulated(
     True
     """
     check_no_running_event_loop()
-    if nodes < 1:
+    if nodes is not None and nodes < 1:
         raise ValueError(f"a swarm has at least one host, not {nodes}")
-    scenario = _initial_scenario(settings or {}, recovery, checks)
+    scenario = _initial_scenario(nodes, settings or {}, recovery, checks)
     with _masking_secrets_in_errors(), asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
-        world, testbed = runner.run(open_simulation(seed, nodes, swarm=formed, settings=settings))
+        all_settings = {**node_settings_of(scenario), **(settings or {})}
+        world, testbed = runner.run(
+            open_simulation(seed, scenario.nodes, swarm=formed, settings=all_settings)
+        )
         try:
             yield from _yield_swarm_then_check_verdict(ScriptSession(scenario, testbed, seed, runner))
         finally:
@@ -92,25 +102,29 @@ def simulated(
 
 @contextmanager
 def live(
-    name: str = "", nodes: int = 3, seed: int = 0, *, recovery: float | None = None, **checks: Any
+    name: str = "", nodes: int | None = None, seed: int = 0, *, recovery: float | None = None, **checks: Any
 ) -> Iterator[Swarm]:
     """Provide a live cluster (real processes, etcd and time) for a `with` block. Raises ClusterError.
 
     With a ``name``, use that running cluster, and afterwards remove only what the script created. Without a
     name, start a new cluster, and stop it afterwards. ``seed`` affects only ``Swarm.random``. ``recovery``
     and the ``checks`` settle, may_crash, may_exit, may_panic and may_stay_down mean the same as these keys in
-    a scenario file.
+    a scenario file. So do sites, round_trips, links, machine_site and etcd_site, for a new cluster.
 
     Leaving the block raises AssertionError if the swarm's verdict is "failed", and Undecided if it is
     "undecided".
     """
     check_no_running_event_loop()
-    scenario, started = (
-        _initial_scenario({}, recovery, checks),
-        name or reserve_temporary_cluster_name("script"),
-    )
+    scenario = _initial_scenario(nodes, {}, recovery, checks)
+    if name and topology_of(scenario) not in (None, require_running_cluster(name).topology):
+        raise ValueError(
+            f'these sites and links are not those of cluster "{name}": leave them or the name out'
+        )
+    started = name or reserve_temporary_cluster_name("script")
     if not name:
-        lifecycle.start(ClusterOptions(name=started, nodes=nodes, temporary=True, broker=""), lambda _: None)
+        settings = node_settings_of(scenario)
+        options = ClusterOptions(started, scenario.nodes, settings=settings, temporary=True, broker="")
+        lifecycle.start(options, lambda _: None)
 
     async def enter() -> LiveTestbed:
         return await LiveTestbed(started, observes=False, is_new=not name).__aenter__()
@@ -147,7 +161,7 @@ def _masking_secrets_in_errors() -> Iterator[None]:
 
 
 def _initial_scenario(
-    settings: Mapping[str, str], recovery: float | None, checks: dict[str, Any]
+    nodes: int | None, settings: Mapping[str, str], recovery: float | None, checks: dict[str, Any]
 ) -> Scenario:
     """Build a scenario without steps from the arguments of ``shoal.simulated`` or ``shoal.live``.
 
@@ -155,11 +169,21 @@ def _initial_scenario(
     """
     known = ("settle", *ALLOWANCES)
     for key in checks:
-        if key not in known:
-            raise TypeError(f'unexpected keyword argument "{key}": the checks have {", ".join(known)}')
+        if key not in (*known, *SITE_KEYS):
+            raise TypeError(
+                f'unexpected keyword argument "{key}": the checks have {", ".join(known)}, '
+                f"and sites have {', '.join(SITE_KEYS)}"
+            )
     fields = checks if recovery is None else {**checks, "recovery": recovery}
+    if isinstance(table := fields.get("round_trips"), os.PathLike):
+        fields = {**fields, "round_trips": os.fspath(table)}
     scenario = build_partial_scenario(", ".join(fields), fields)
-    return replace(scenario, settings={name: str(value) for name, value in settings.items()})
+    scenario = replace(scenario, settings={name: str(value) for name, value in settings.items()})
+    scenario = scenario if nodes is None else replace(scenario, nodes=nodes)
+    try:
+        return complete_sites(scenario, partial(read_table_in, Path()), has_nodes=nodes is not None)
+    except InvalidSites as error:
+        raise ValueError(f"{error.key[0]}: {error}") from None
 
 
 def _yield_swarm_then_check_verdict(
@@ -177,6 +201,8 @@ def _yield_swarm_then_check_verdict(
         try:
             yield (swarm := Swarm(session, session.run.seed))
         except AssertionError as error:
+            for note in session.read_lateness():  # the assertion may be about a time
+                error.add_note(note)
             if (blamed := session.as_undecided_if_environment_at_fault(error)) is error:
                 raise
             raise blamed from error
@@ -191,11 +217,13 @@ def _yield_swarm_then_check_verdict(
         session.runner.run(session.run.tasks.close())
     reasons = tolerated.undecided if tolerated is not None else ()
     idle = [f"the fault {text}" for text in whole.undecided if text not in needed.undecided]
+    for note in session.run.lateness.notes:
+        warn_without_raising(note)
     for text in reasons:
         warnings.warn(text, stacklevel=1)
     if swarm.is_simulated:  # the script has seen these commands fail, and has not objected
         for gap in session.testbed.limitation_messages():
-            warn_of_stub_program(gap)
+            warn_without_raising(gap)
             reasons += (gap,)
     if needed.findings:
         for workload in dropped:

@@ -173,7 +173,7 @@ class ScenarioShrinker(BaseShrinker[Scenario, Result]):
             spare = [key for key, part in parts.items() if is_shoals or _is_unused(scenario, key, part)]
             keeping = partial(_filter_scenario_field, scenario, field, spare)
             scenario = keeping(_minimal_failing_subset(spare, keeping, self._still_fails))
-        if scenario.services and not is_shoals:  # their tasks may need the hosts
+        if scenario.sites or (scenario.services and not is_shoals):  # these may need the hosts
             return scenario
         while scenario.nodes > 1 and self._still_fails(replace(scenario, nodes=scenario.nodes - 1)):
             scenario = replace(scenario, nodes=scenario.nodes - 1)

@@ -23,6 +23,7 @@ from shoal.scenario.results.outcomes import SHOAL_IS_SOUND
 from shoal.scenario.results.result import Line, Message, Result
 from shoal.scenario.schema.model import AnyStep, Scenario
 from shoal.scenario.schema.programs import all_programs, is_python
+from shoal.scenario.schema.topology import node_settings_of
 from shoal.scenario.validation.needs import simulator_problems, stubbed_images
 from shoal.scenario.worlds.exchanges import NodeRequestRecord, describe_request_and_response
 from shoal.scenario.worlds.testbed import Unsupported
@@ -180,7 +181,7 @@ async def _play(scenario: Scenario, seed: int, options: _PlayOptions) -> ResultW
             _TrafficTracer(world)
 
     world, testbed = await open_simulation(
-        seed, scenario.nodes, settings=scenario.settings, before_start=attach_listeners
+        seed, scenario.nodes, settings=node_settings_of(scenario), before_start=attach_listeners
     )
     log = world.log.telemetry_for_node("scenario")
 

@@ -17,6 +17,7 @@ from shoal.node.containers.output_tap import subscribe_to_container_output
 from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.errors import Unavailable
+from shoal.node.model.delays import DelayTotals
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.results.result import Line
 from shoal.scenario.schema.model import DiskStep
@@ -77,6 +78,7 @@ class SimulatedTestbed(WorldListener):
 
     def __init__(self, world: World) -> None:
         self._world = world
+        self.topology = next(iter(world.hosts.values())).config.topology
         self.clients = SimulatedDockerClient(world)
         self._state = SimulationSnapshotter(world)
         self._start = 0.0
@@ -89,6 +91,9 @@ class SimulatedTestbed(WorldListener):
         self._transcript = ContainerOutputCollector(START_S)
         """The containers' output. A node's own logs can have a skewed clock, and go down with the node."""
         world.listeners.append(self)
+
+    async def read_delays(self, node: str) -> DelayTotals | None:
+        return None  # the simulator's time waits for every packet
 
     async def wait_for_change(self, node: str, polled_ago_s: float) -> None:
         return

@@ -13,6 +13,7 @@ import click
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.commands import chaos_custom
 from shoal.cli.fault_injection import (
+    aim_at_site_members,
     fault_scope_options,
     generate_fault_command,
     inject_and_print_fault,
@@ -21,7 +22,7 @@ from shoal.cli.fault_injection import (
 )
 from shoal.cli.node_calls import call_nodes
 from shoal.cli.output import CommandGroup, json_option, name_option, print_json, print_next_step, print_table
-from shoal.cli.parameter_types import NODE, TIME
+from shoal.cli.parameter_types import NODE_OR_SITE, TIME
 from shoal.cluster.lifecycle import send_supervisor_command
 from shoal.cluster.record import ClusterError, require_running_cluster
 from shoal.node.chaos.faults import Direction
@@ -30,6 +31,7 @@ from shoal.node.chaos.kinds import Flows, Mode, Plane
 from shoal.scenario.schema.fault_steps import EVERYWHERE, FAULT_STEPS, PartitionStep
 from shoal.scenario.schema.fault_text import describe_active_fault
 from shoal.scenario.schema.injections import WITHOUT_PEERS
+from shoal.scenario.schema.site_members import ETCD, all_others
 from shoal.scenario.schema.values import Seconds
 
 STILL_READY = "The store is still reached, so the swarm shows Ready: --unplug cuts that, too."
@@ -52,7 +54,7 @@ def command() -> None:
 
 
 @command.command()
-@click.argument("groups", nargs=-1, type=NODE)
+@click.argument("groups", nargs=-1, type=NODE_OR_SITE)
 @click.option(
     "--one-way", is_flag=True, help="Drop only the packets that the first group (or --container) sends."
 )
@@ -79,11 +81,12 @@ def command() -> None:
 def partition(groups: tuple[str, ...], name: str, as_json: bool, **values: Any) -> None:
     """Cut the network between groups of hosts. A single group is cut off from all other hosts.
 
-    Separate the hosts of a group with commas. With --container, the partition cuts off containers instead of
-    hosts.
+    Separate the hosts of a group with commas. A site stands for its hosts, and for etcd and your machine if
+    they lie there. With --container, the partition cuts off containers instead of hosts.
 
     \b
     shoal chaos partition node-1 node-2 --for 10s
+    shoal chaos partition eu us                               between two sites
     shoal chaos partition node-1 --unplug                     also from the store
     shoal chaos partition node-1,node-2 node-3 --plane data   only containers
     shoal chaos partition node-1 node-2 --one-way             only one way
@@ -114,13 +117,16 @@ def partition(groups: tuple[str, ...], name: str, as_json: bool, **values: Any) 
     step = PartitionStep(mode=mode, flows=flows, flap=flap, **scope)
     if not sides and not step.selects_packets:
         raise ClusterError("say what is cut off: hosts, as in node-1, or --container")
-    cuts_hosts = len(sides) == 1 and not step.planes and not step.selects_packets
+    aimed = aim_at_site_members(require_running_cluster(name), step)
+    cuts_hosts = len(sides) == 1 and not (
+        step.planes or step.selects_packets or ETCD in aimed.on + aimed.peers
+    )
     inject_and_print_fault(name, step, as_json=as_json, note=STILL_READY if cuts_hosts else "")
 
 
 def _nodes_not_in_group(name: str, group: tuple[str, ...]) -> tuple[str, ...]:
-    names = [entry.config.name for entry in require_running_cluster(name).nodes]
-    others = tuple(node for node in names if node not in group)
+    cluster = require_running_cluster(name)
+    others = all_others(group, [entry.config.name for entry in cluster.nodes], cluster.topology)
     if not others:
         raise ClusterError("there is no other host: name a second group")
     return others

@@ -1,18 +1,21 @@
-"""shoal kill, pause, resume and restart: the lifecycle of a single node."""
+"""shoal kill, pause, resume and restart: the lifecycle of a host, or of the hosts of a site."""
 
 from __future__ import annotations
 
 import contextlib
 import time
 from collections.abc import Callable
+from typing import Literal
 
 import click
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import name_option, print_next_step
-from shoal.cli.parameter_types import NODE, TIME
+from shoal.cli.parameter_types import NODE_OR_SITE, TIME
 from shoal.cluster import lifecycle
-from shoal.cluster.record import NodeEntry, require_running_cluster
+from shoal.cluster.record import ClusterError, NodeEntry, require_running_cluster
+from shoal.node.errors import InvalidParameter
+from shoal.scenario.schema.site_members import hosts_named
 
 POLL_S = 0.1
 _for_option = click.option(
@@ -25,11 +28,11 @@ def _duration_suffix(lasts: float | None) -> str:
 
 
 def _wait_while_node_condition_holds(
-    name: str, node: str, condition: Callable[[NodeEntry], bool], lasts: float
-) -> bool:
-    """Poll a node until ``condition(node_entry)`` is false, ``lasts`` seconds pass, or Ctrl-C is pressed.
+    name: str, hosts: list[str], condition: Callable[[NodeEntry], bool], lasts: float
+) -> list[str]:
+    """Poll hosts until ``condition`` is false for all, ``lasts`` seconds pass, or Ctrl-C is pressed.
 
-    Return True if the condition still holds at the end. ``name`` is the cluster's name. If the cluster is
+    Return the hosts for which it still holds at the end. ``name`` is the cluster's name. If the cluster is
     simulated, the seconds are measured on its virtual clock.
     """
     cluster = require_running_cluster(name)
@@ -42,22 +45,44 @@ def _wait_while_node_condition_holds(
             )
         return time.monotonic()
 
+    def remaining() -> list[str]:
+        current = require_running_cluster(name)
+        return [host for host in hosts if condition(current.node_by_name(host))]
+
     with contextlib.suppress(KeyboardInterrupt):
         end = sleep_and_read_clock(0.0) + lasts
-        while (
-            condition(require_running_cluster(name).node_by_name(node)) and sleep_and_read_clock(POLL_S) < end
-        ):
+        while remaining() and sleep_and_read_clock(POLL_S) < end:
             pass
-    return condition(require_running_cluster(name).node_by_name(node))
+    return remaining()
 
 
-def _print_outcome_and_next_step(done: str, then: str, name: str) -> None:
-    click.echo(done, err=True)
+def _hosts_of(name: str, target: str, is_affected: Callable[[NodeEntry], bool]) -> list[str]:
+    """Return a host, or those hosts of a site on which a command can act. Raises ClusterError."""
+    cluster = require_running_cluster(name)
+    try:
+        hosts = hosts_named([target], cluster.topology)
+    except InvalidParameter as error:
+        raise ClusterError(str(error)) from None
+    entries = [entry for entry in cluster.nodes if entry.config.name in hosts]
+    # If it can act on none, the attempt gives the reason.
+    return [entry.config.name for entry in entries if is_affected(entry)] or [hosts[0]]
+
+
+def _halt(name: str, target: str, verb: Literal["kill", "pause", "resume"]) -> list[str]:
+    """Kill, freeze or resume a host, or the running hosts of a site, and return their names."""
+    hosts = _hosts_of(name, target, lambda entry: entry.is_alive)
+    for host in hosts:
+        lifecycle.kill_pause_or_resume_node(name, host, verb)
+    return hosts
+
+
+def _print_outcome_and_next_step(hosts: list[str], state: str, then: str, name: str) -> None:
+    click.echo(f"{', '.join(hosts)} {'are' if hosts[1:] else 'is'} {state}.", err=True)
     print_next_step(suggested_command(then, name))
 
 
 @click.command()
-@click.argument("node", metavar="HOST", type=NODE)
+@click.argument("node", metavar="HOST", type=NODE_OR_SITE)
 @_for_option
 @name_option
 def kill(node: str, lasts: float | None, name: str) -> None:
@@ -69,19 +94,19 @@ def kill(node: str, lasts: float | None, name: str) -> None:
     \b
     shoal kill node-3
     shoal kill node-3 --for 20s
+    shoal kill asia               all hosts of a site
     """
     if lasts is not None:
         lifecycle.check_restartable(require_running_cluster(name))
-    lifecycle.kill_pause_or_resume_node(name, node, "kill")
-    _print_outcome_and_next_step(f"{node} is dead{_duration_suffix(lasts)}.", f"restart {node}", name)
-    if lasts is not None and _wait_while_node_condition_holds(
-        name, node, lambda entry: not entry.is_alive, lasts
-    ):
-        lifecycle.restart(name, node)
+    hosts = _halt(name, node, "kill")
+    _print_outcome_and_next_step(hosts, f"dead{_duration_suffix(lasts)}", f"restart {node}", name)
+    if lasts is not None:
+        for host in _wait_while_node_condition_holds(name, hosts, lambda entry: not entry.is_alive, lasts):
+            lifecycle.restart(name, host)
 
 
 @click.command()
-@click.argument("node", metavar="HOST", type=NODE)
+@click.argument("node", metavar="HOST", type=NODE_OR_SITE)
 @_for_option
 @name_option
 def pause(node: str, lasts: float | None, name: str) -> None:
@@ -90,16 +115,17 @@ def pause(node: str, lasts: float | None, name: str) -> None:
     \b
     shoal pause node-2
     """
-    lifecycle.kill_pause_or_resume_node(name, node, "pause")
-    _print_outcome_and_next_step(f"{node} is frozen{_duration_suffix(lasts)}.", f"resume {node}", name)
-    if lasts is not None and _wait_while_node_condition_holds(
-        name, node, lambda entry: entry.is_paused or entry.state == "silent", lasts
-    ):
-        lifecycle.kill_pause_or_resume_node(name, node, "resume")
+    hosts = _halt(name, node, "pause")
+    _print_outcome_and_next_step(hosts, f"frozen{_duration_suffix(lasts)}", f"resume {node}", name)
+    if lasts is not None:
+        for host in _wait_while_node_condition_holds(
+            name, hosts, lambda entry: entry.is_paused or entry.state == "silent", lasts
+        ):
+            lifecycle.kill_pause_or_resume_node(name, host, "resume")
 
 
 @click.command()
-@click.argument("node", metavar="HOST", type=NODE)
+@click.argument("node", metavar="HOST", type=NODE_OR_SITE)
 @name_option
 def resume(node: str, name: str) -> None:
     """Resume a frozen host with SIGCONT.
@@ -107,12 +133,11 @@ def resume(node: str, name: str) -> None:
     \b
     shoal resume node-2
     """
-    lifecycle.kill_pause_or_resume_node(name, node, "resume")
-    _print_outcome_and_next_step(f"{node} is running again.", "status", name)
+    _print_outcome_and_next_step(_halt(name, node, "resume"), "running again", "status", name)
 
 
 @click.command()
-@click.argument("node", metavar="HOST", type=NODE)
+@click.argument("node", metavar="HOST", type=NODE_OR_SITE)
 @name_option
 def restart(node: str, name: str) -> None:
     """Restart a host, or start it after `shoal kill`. Its state is restored.
@@ -120,5 +145,7 @@ def restart(node: str, name: str) -> None:
     \b
     shoal restart node-3
     """
-    lifecycle.restart(name, node)
-    _print_outcome_and_next_step(f"{node} is ready.", "status", name)
+    hosts = _hosts_of(name, node, lambda _: True)
+    for host in hosts:
+        lifecycle.restart(name, host)
+    _print_outcome_and_next_step(hosts, "ready", "status", name)

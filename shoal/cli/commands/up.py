@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from pathlib import Path
 from typing import Any
 
 import click
@@ -26,6 +27,12 @@ from shoal.web.address import serve_live_page_on_demand
 @click.command()
 @click.option(
     "--hosts", "--nodes", "nodes", default=3, show_default=True, help="Number of hosts, at most 50."
+)
+@click.option(
+    "--sites",
+    type=click.Path(path_type=Path, dir_okay=False),
+    metavar="FILE",
+    help="Put the hosts into the sites of this YAML file, with links between them.",
 )
 @click.option(
     "--managers", default=3, show_default=True, help="Number of hosts that are managers of the swarm."
@@ -110,6 +117,7 @@ def command(
     shoal up -d                    start three hosts in the background
     shoal up --hosts 10            start ten, and show them until Ctrl-C
     shoal up -d --name other       start a second cluster
+    shoal up -d --sites FILE       in regions, with round trips between them
     shoal up -d --no-swarm         form a swarm yourself: docker swarm init
     shoal up -d --simulated        on virtual time, which you can rewind
     shoal up --python .venv/bin/python    with your own Python packages
@@ -124,6 +132,8 @@ def command(
         options["settings"]["internet"] = "false"
     if host_ports := options.pop("host_ports"):
         options["settings"]["host_ports"] = str([*host_ports])
+    if sites := options.pop("sites"):
+        _add_sites(sites, options)
     is_simulated = options.pop("simulated")
     mirror = options["settings"].get("registry_mirror", "")
     requested = ClusterOptions(name, swarm=not no_swarm, own_mirror=mirror, **options)
@@ -141,6 +151,9 @@ def command(
         return
     stopped = find_resumable_cluster(name)
     cluster = _start_or_resume(requested, stopped, is_simulated=is_simulated)
+    if (topology := cluster.topology) is not None:
+        sites = (f"{site} ({', '.join(hosts) or 'no hosts'})" for site, hosts in topology.sites.items())
+        click.echo(f"Sites: {', '.join(sites)}.", err=True)
     warn_about_folders(cluster_names())
     if cluster.nodes[0].config.python is None:
         _warn_of_shoals_python()
@@ -170,7 +183,32 @@ def _warn_of_shoals_python() -> None:
 def _given_options() -> set[str]:
     """Return the names of the parameters that the user has set."""
     context = click.get_current_context()
-    return {key for key in context.params if context.get_parameter_source(key) is not ParameterSource.DEFAULT}
+    given = {
+        key for key in context.params if context.get_parameter_source(key) is not ParameterSource.DEFAULT
+    }
+    return given | {"nodes"} if "sites" in given else given
+
+
+def _add_sites(path: Path, options: dict[str, Any]) -> None:
+    """Set the hosts and the topology in ``options`` from a file of sites. Raises ClusterError."""
+    from shoal.scenario.files.load import ScenarioError  # slow to import
+    from shoal.scenario.files.sites_file import load_topology
+    from shoal.scenario.schema.topology import SETTING, settings_for
+
+    try:
+        topology = load_topology(path)
+    except ScenarioError as error:
+        raise ClusterError(str(error)) from None
+    count = sum(map(len, topology.sites.values()))
+    has_hosts = click.get_current_context().get_parameter_source("nodes") is not ParameterSource.DEFAULT
+    if has_hosts and options["nodes"] != count:
+        raise click.UsageError(
+            f"the sites of {path} have {count} hosts, not {options['nodes']}: leave out --hosts"
+        )
+    if SETTING in options["settings"]:
+        raise click.UsageError(f"--sites sets the {SETTING}: leave out --set {SETTING}")
+    options["nodes"] = count
+    options["settings"] |= settings_for(topology)
 
 
 def _start_or_resume(requested: ClusterOptions, stopped: Cluster | None, *, is_simulated: bool) -> Cluster:

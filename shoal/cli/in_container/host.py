@@ -17,6 +17,7 @@ from shoal.node.settings import AUTO
 
 MANAGERS = ("node-1", "node-2", "node-3")
 """Further hosts are workers, so that removing their containers never costs the quorum."""
+USER_FILES = Path("/files")
 POLL_S = 0.05
 FAST_PATH_S = 10.0
 """How long a host waits for the service fast-path, before it starts without."""
@@ -26,6 +27,7 @@ def main() -> None:
     """Become the node. Exit with code 1 if it cannot start."""
     try:
         settings = _discover_settings()
+        settings |= _site_settings(settings["name"], os.environ.get("SITES", ""))
         _prepare_fast_path(Path.home(), os.environ.get("FAST_PATH", "0"))
     except (ClusterError, ConfigError, OSError) as error:
         sys.exit(f"Error: {error}")
@@ -54,6 +56,24 @@ def _discover_settings() -> dict[str, str]:
         "certificates": str(HOST_KEYS / name),
         "metrics_password_file": str(HOST_KEYS / METRICS_PASSWORD),
     }
+
+
+def _site_settings(name: str, file: str) -> dict[str, str]:
+    """Return the settings that the file of sites gives this host, if there is one. Raises ClusterError."""
+    if not file:
+        return {}
+    from shoal.scenario.files.load import ScenarioError  # slow to import
+    from shoal.scenario.files.sites_file import load_topology
+    from shoal.scenario.schema.topology import settings_for
+
+    try:
+        topology = load_topology(USER_FILES / file)
+    except ScenarioError as error:
+        raise ClusterError(f"SITES, a path in the folder that is {USER_FILES} here: {error}") from None
+    if not topology.site_of(name):
+        count = sum(map(len, topology.sites.values()))
+        raise ClusterError(f"{name} lies in no site of {file}: add a host to a site, or set NODES={count}")
+    return settings_for(topology)
 
 
 def _wait_for_certificates(address: str) -> None:

@@ -11,7 +11,8 @@ import msgspec
 from shoal.cluster.live import node_processes
 from shoal.cluster.record import NodeEntry, State
 
-SHARED_SETTINGS = ("cluster", "underlay_address", "control_port", "metrics_port", "lease_s", "broker")
+_PLAIN_SETTINGS = ("cluster", "underlay_address", "control_port", "metrics_port", "lease_s", "broker")
+SHARED_SETTINGS = (*_PLAIN_SETTINGS, "topology")
 """The settings of a node that commands on other machines need."""
 
 
@@ -40,7 +41,9 @@ class HostPower:
     def describe(self) -> HostDescription:
         """Return the node's state and settings."""
         entry = self.read_entry()
-        settings = {name: getattr(entry.config, name) for name in SHARED_SETTINGS}
+        settings = {name: getattr(entry.config, name) for name in _PLAIN_SETTINGS}
+        if entry.config.topology is not None:
+            settings["topology"] = msgspec.json.encode(entry.config.topology).decode()
         return HostDescription(entry.current_state, settings)
 
     def is_up(self) -> bool:

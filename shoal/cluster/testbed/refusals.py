@@ -21,6 +21,7 @@ from shoal.scenario.schema.injections import CLOCK_ADVICE
 from shoal.scenario.schema.programs import all_programs
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep
 from shoal.scenario.schema.systems import SYSTEMS
+from shoal.scenario.schema.topology import topology_of
 from shoal.scenario.validation import data_folders
 from shoal.scenario.validation.needs import EngineFeature, unmet_engine_requirements
 from shoal.scenario.worlds.testbed import Unsupported
@@ -93,6 +94,10 @@ def check_cluster_fits_scenario(scenario: model.Scenario, cluster: str) -> None:
     if scenario.settings:
         raise _unplayable_error(
             f'it changes settings, but cluster "{cluster}" is running. Without --name, Shoal starts a new one'
+        )
+    if topology_of(scenario) not in (None, running.topology):
+        raise _unplayable_error(
+            f'its sites or links differ from those of "{cluster}". Without --name, Shoal starts a new one'
         )
     if len(entries) < scenario.nodes:
         raise _unplayable_error(

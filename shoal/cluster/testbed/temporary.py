@@ -12,6 +12,7 @@ from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.scenario.compose.networks import address_pool_settings
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.topology import node_settings_of
 
 IDLE_PAUSE_S = 15
 """The interval of the routine work of a cluster that saves CPU time."""
@@ -32,7 +33,7 @@ def temporary_cluster(
     options = ClusterOptions(
         name=name,
         nodes=scenario.nodes,
-        settings=address_pool_settings(model or {}) | pause | scenario.settings,
+        settings=address_pool_settings(model or {}) | pause | node_settings_of(scenario),
         etcd_members=etcd_members or required_etcd_member_count(scenario),
         temporary=True,
         broker="",  # nobody subscribes to it, and it takes a second of processor time to start

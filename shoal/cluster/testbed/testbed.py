@@ -12,6 +12,7 @@ import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from types import TracebackType
 from typing import TypeVar
@@ -39,6 +40,7 @@ from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, TimedOut, Unavailable
 from shoal.node.interfaces import NodeUnreachable
+from shoal.node.model.delays import DelayTotals
 from shoal.node.model.output_events import Named
 from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
@@ -88,7 +90,7 @@ class LiveTestbed:
         ``times_output``, nodes measure the delay with which they read each output line, for the judge.
         """
         cluster = require_live_cluster(name, "real time")
-        self._cluster = cluster.name
+        self._cluster, self.topology = cluster.name, cluster.topology
         self.configs = {entry.config.name: entry.config for entry in cluster.nodes}
         self.hosts = open_hosts(cluster)
         self._clients = {node: connect(host) for node, host in self.hosts.items()}
@@ -275,6 +277,12 @@ class LiveTestbed:
             return await self._clients[node].fault_counts()
         except NodeUnreachable:
             return ()
+
+    async def read_delays(self, node: str) -> DelayTotals | None:
+        if node not in self._killed and node not in self._paused:
+            with suppress(NodeUnreachable, NodeError):
+                return (await self._clients[node].fetch_status()).delays
+        return None
 
     async def inject_disk_fault(self, node: str, step: model.DiskStep) -> Callable[[], int]:
         return await self._disks.inject_fault(node, step)

@@ -31,6 +31,7 @@ from shoal.node.config import ConfigError
 from shoal.node.edge.keeper.user_ids import FIRST_ID
 from shoal.node.errors import NodeError
 from shoal.scenario.play.sequence import set_up_and_execute_steps
+from shoal.scenario.schema.topology import node_settings_of
 from shoal.scenario.worlds.testbed import StepFailed
 
 STUDENT_ID = FIRST_ID + 999
@@ -50,7 +51,7 @@ def serve(device: GuestToHostConnection) -> None:
         users.write(f"student:x:{STUDENT_ID}:{STUDENT_ID}::{HOME}:/bin/bash\n")
     _protect_grader()
     python = {"python": SYSTEM_PYTHON} if os.path.exists(SYSTEM_PYTHON) else {}
-    settings = {"idle_pause_s": str(IDLE_PAUSE_S)} | asked.cluster.settings | python
+    settings = {"idle_pause_s": str(IDLE_PAUSE_S)} | node_settings_of(asked.cluster) | python
     # Ports are published at the same addresses as on the student's own cluster.
     options = ClusterOptions(
         "default", asked.cluster.nodes, settings=settings, block=0, broker="", temporary=True

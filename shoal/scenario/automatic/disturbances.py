@@ -22,6 +22,7 @@ from shoal.scenario.schema.fault_steps import (
     PartitionStep,
     StoreMemberLostStep,
 )
+from shoal.scenario.schema.injections import hosts_parted_from_etcd
 from shoal.scenario.schema.step import FaultStep
 
 PlayedStep = tuple[model.AnyStep, StepResult]
@@ -51,7 +52,7 @@ def disturbance_of_fault(facts: Facts, fault: Fault) -> Disturbance:
     """Return the period and the targets of a fault."""
     step = fault.step
     ended = math.inf if fault.ended is None else fault.ended
-    disturbance = Disturbance(what=describe_step(step), began=fault.began, ended=ended, targets=frozenset())
+    disturbance = Disturbance(what=fault.what, began=fault.began, ended=ended, targets=frozenset())
     match step:
         case StoreMemberLostStep():
             return disturbance
@@ -103,6 +104,8 @@ def _with_targets_of_network_fault(facts: Facts, step: FaultStep, disturbance: D
     if isinstance(step, PartitionStep) and step.groups:
         groups = [select((), nodes) for nodes in step.groups]
         sides = [(group, other) for group in groups for other in groups if other is not group]
+    if parted := hosts_parted_from_etcd(step):  # once their leases end, all others stop sending to them
+        sides.append((select((), parted), select((), ())))
     planes = set(step.planes or step.default_planes())
     acts_within_hosts = not planes.isdisjoint({Plane.CONTAINERS, Plane.NAMES, Plane.PORTS, Plane.BALANCERS})
     targets = set()

@@ -17,14 +17,15 @@ from shoal.node.chaos.table import ENDED_MAX, FaultCount
 from shoal.node.disk_faults.crash_points import CrashPointSpec
 from shoal.scenario.compose.replicas import unaffected_replica_notes
 from shoal.scenario.docker.client import DockerClient
+from shoal.scenario.faults.lateness import LatenessObserver
 from shoal.scenario.faults.record import Fault, FaultHistory, FaultOnNode
 from shoal.scenario.results.fault_effects import FaultEffect, Unit
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import CallFaultStep
-from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.fault_steps import ClockSkewStep
 from shoal.scenario.schema.injections import CLOCK_ADVICE, node_groups_of, skews_only_host_clocks
 from shoal.scenario.schema.model import fault_duration_of
+from shoal.scenario.schema.site_members import OUTSIDERS
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.step_keys import crash_point_of
 from shoal.scenario.worlds.testbed import Testbed
@@ -66,8 +67,10 @@ class SystemUnderTest:
 class FaultEffectCounter:
     """Collects from the nodes how many packets or calls each fault of a run has affected."""
 
-    def __init__(self, testbed: Testbed, docker: DockerClient, record: FaultHistory) -> None:
-        self._testbed, self._docker, self._record = testbed, docker, record
+    def __init__(
+        self, testbed: Testbed, docker: DockerClient, record: FaultHistory, lateness: LatenessObserver
+    ) -> None:
+        self._testbed, self._docker, self._record, self._lateness = testbed, docker, record, lateness
         self._unread: dict[str, list[FaultOnNode]] = {}
         """For each node, the faults whose final counts are unknown, oldest first."""
 
@@ -87,6 +90,7 @@ class FaultEffectCounter:
 
         A fault is recorded as ended once all nodes that were applying it have gone down.
         """
+        self._lateness.forget(node)
         in_force = self._record.active_faults()
         for share in self._unread.pop(node, ()):
             fault, share.is_lost = share.fault, True
@@ -113,6 +117,11 @@ class FaultEffectCounter:
             return True
         placed = (self._docker.containers.get(name) for name in (*step.containers, *step.to))
         return any(container is None or container.node == node for container in placed)
+
+    async def read_before_stop(self, node: str) -> None:
+        """Fetch all counters of a node that is about to go down or freeze."""
+        await self.read_counters(node)
+        await self._lateness.read(node)
 
     async def read_counters(self, node: str) -> None:
         """Fetch the hit counters of a node's faults, and store them in the fault record."""
@@ -153,7 +162,7 @@ def _build_effect(fault: Fault, unit: Unit, matched: int, advice: str) -> FaultE
     point = None if fault.why == "refusal" else crash_point_of(fault.step)
     return FaultEffect(
         step=fault.number,
-        what=describe_step(fault.step),
+        what=fault.what,
         id=fault.step.id,
         kind=str(fault.step.__struct_config__.tag),
         at=fault.began,
@@ -277,8 +286,8 @@ def _advice_for_ineffective_fault(fault: Fault, step: FaultStep, subject: System
     is_own = set(fault.planes) <= {*OWN_PLANES}
     if not (is_own or subject.services or step.containers):
         for side in node_groups_of(step):
-            if not fault.hosts & {*side}:
-                return _advice_for_nodes_without_containers(side)
+            if not fault.hosts & {*side} and (hosts := [name for name in side if name not in OUTSIDERS]):
+                return _advice_for_nodes_without_containers(hosts)
     if unknown := [share.node for share in fault.shares if share.count is None or not share.is_exact]:
         return f"the last counts of {', '.join(unknown)} are unknown: keep the host up during the fault"
     if isinstance(step, CallFaultStep):

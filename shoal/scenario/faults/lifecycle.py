@@ -79,7 +79,7 @@ class LifecycleStepExecutor:
 
     async def _read_disks_and_counters(self, node: str) -> None:
         await self._testbed.inspect_disks(node)
-        await self._counter.read_counters(node)
+        await self._counter.read_before_stop(node)
 
     async def execute_step(self, number: int, step: model.LifecycleStep, seed: int = 0) -> None:
         """Kill, start, pause or restart a node or container, as a step says. Raises StepFailed.

@@ -16,6 +16,7 @@ from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import FaultCount
 from shoal.scenario.docker.commands import TrackedContainer
 from shoal.scenario.results.fault_effects import Ending
+from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.model import AnyStep, KillStep, LifecycleStep, PauseStep
 from shoal.scenario.worlds.testbed import PowerFailureDataLoss
@@ -65,6 +66,13 @@ class Fault:
     """Why no fault of this kind can hit its target, if that has turned out."""
     losses: list[PowerFailureDataLoss] | None = None
     """For a power failure: what it did to the data folders of each container."""
+    as_written: AnyStep | None = None
+    """The step with the names of its sites, whose members ``step`` lists."""
+
+    @property
+    def what(self) -> str:
+        """The description of the fault's step."""
+        return describe_step(self.as_written or self.step)
 
 
 class FaultHistory:

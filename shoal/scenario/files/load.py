@@ -7,10 +7,10 @@ YAML is allowed: no tags, and no aliases that make a small file huge.
 from __future__ import annotations
 
 import itertools
-import os
 import re
 from collections.abc import Callable, Iterable, Iterator
 from difflib import get_close_matches
+from functools import partial
 from pathlib import Path
 from typing import Any, TypeAlias, TypeVar
 
@@ -29,8 +29,10 @@ from shoal.scenario.compose.replicas import expand_replica_patterns
 from shoal.scenario.files.examples import example_hint
 from shoal.scenario.files.load_errors import explain_validation_error
 from shoal.scenario.files.node_settings import announce_settings
+from shoal.scenario.files.paths import map_compose_file_paths, with_absolute_folders
 from shoal.scenario.files.projects import ReadModel, project_problems, read_project_with_default_variables
 from shoal.scenario.files.secret_references import with_secret_values
+from shoal.scenario.files.sites import complete_sites, original_step_numbers, read_table_in
 from shoal.scenario.files.yaml12 import (
     DEPTH_MAX,
     EXPANDED_BYTES_MAX,
@@ -40,10 +42,9 @@ from shoal.scenario.files.yaml12 import (
     parse_scalar_node,
 )
 from shoal.scenario.ready.logins import mask_password
-from shoal.scenario.schema.containers import ContainerOrServiceSpec
-from shoal.scenario.schema.model import AnyStep, ExecStep, RunStep, Scenario
+from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.step import with_default_id
-from shoal.scenario.schema.swarm_steps import CreateServiceStep
+from shoal.scenario.schema.topology import InvalidSites
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.validation.needs import simulator_problems
 from shoal.scenario.validation.problems import Problem, problems
@@ -61,7 +62,6 @@ _PATH = re.compile(r" - at `\$([^`]*)`$")
 _PART = re.compile(r"\[(\d+)\]|(\[\.\.\.\])|\.([^.\[]+)")
 
 Whole = TypeVar("Whole")
-AnyProgram = TypeVar("AnyProgram", bound=ContainerOrServiceSpec)
 Position: TypeAlias = tuple[int, int]
 Key: TypeAlias = tuple[str | int | None, ...]
 """The path to a value. A part is None where msgspec does not name the key of a mapping."""
@@ -90,22 +90,7 @@ def read_file(
     Unless ``quiet`` is set, the settings that act on this machine or are overruled are named on stderr. Every
     front end reads its file here, so none can start a run without that.
     """
-    try:
-        with path.open("rb") as file:
-            content = file.read(FILE_BYTES_MAX + 1)
-    except FileNotFoundError:
-        near = get_close_matches(path.name, [file.name for file in path.parent.glob("*.y*ml")], n=1)
-        meant = f': did you mean "{path.with_name(near[0])}"?' if near else ""
-        raise ScenarioError(f"{path}: there is no such file{meant or example_hint(path)}") from None
-    except OSError as error:
-        raise ScenarioError(f"{path}: it cannot be read: {error.strerror}") from None
-    if len(content) > FILE_BYTES_MAX:
-        raise ScenarioError(f"{path}: a scenario has at most {FILE_BYTES_MAX} bytes")
-    try:
-        text = decode_text(content)
-    except TextDecodeError as error:
-        raise ScenarioError(f"{path}: {error}") from None
-    value, positions = parse_yaml(text, str(path))
+    value, positions = parse_yaml(read_text(path), str(path))
     if _is_compose_file(value):
         raise ScenarioError(
             f'{path} is a Compose file: name it in a scenario, with "compose: ./{path.name}" '
@@ -118,13 +103,32 @@ def read_file(
         raise ScenarioError(f"{path}: {error}") from None
     if isinstance(value, dict):
         value.setdefault("title", path.name)
-    scenario = scenario_from_parsed_yaml(value, positions, str(path))
+    scenario = scenario_from_parsed_yaml(value, positions, str(path), path.parent)
     for traffic in scenario.traffic:
         mask_password(traffic.system, traffic.password)
     known_secrets.add_public_names([*scenario.containers, *scenario.services, *scenario.networks])
     if not quiet:
         announce_settings(str(path), scenario.settings)
     return scenario, positions
+
+
+def read_text(path: Path) -> str:
+    """Return the text of a YAML file. Raises ScenarioError."""
+    try:
+        with path.open("rb") as file:
+            content = file.read(FILE_BYTES_MAX + 1)
+    except FileNotFoundError:
+        near = get_close_matches(path.name, [file.name for file in path.parent.glob("*.y*ml")], n=1)
+        meant = f': did you mean "{path.with_name(near[0])}"?' if near else ""
+        raise ScenarioError(f"{path}: there is no such file{meant or example_hint(path)}") from None
+    except OSError as error:
+        raise ScenarioError(f"{path}: it cannot be read: {error.strerror}") from None
+    if len(content) > FILE_BYTES_MAX:
+        raise ScenarioError(f"{path}: a scenario has at most {FILE_BYTES_MAX} bytes")
+    try:
+        return decode_text(content)
+    except TextDecodeError as error:
+        raise ScenarioError(f"{path}: {error}") from None
 
 
 def resolve_references(
@@ -140,21 +144,21 @@ def resolve_references(
     Return the updated scenario. Raises ScenarioError.
     """
     if simulated:
-        _raise_first_problem(simulator_problems(scenario), str(path), positions)
+        raise_first_problem(simulator_problems(scenario), str(path), positions)
     else:
-        _raise_first_problem(folder_problems(scenario, path.parent), str(path), positions)
+        raise_first_problem(folder_problems(scenario, path.parent), str(path), positions)
     program_problems = [*container_name_problems(scenario), *script_encoding_problems(scenario, path.parent)]
-    _raise_first_problem(program_problems, str(path), positions)
+    raise_first_problem(program_problems, str(path), positions)
     if scenario.compose:
-        scenario = _map_compose_file_paths(scenario, lambda file: str((path.parent / file).absolute()))
+        scenario = map_compose_file_paths(scenario, lambda file: str((path.parent / file).absolute()))
         if read_model is not None:
             project = read_project_with_default_variables(scenario, read_model)
-            _raise_first_problem(project_problems(scenario, project, read_model), str(path), positions)
+            raise_first_problem(project_problems(scenario, project, read_model), str(path), positions)
             scenario = expand_replica_patterns(scenario, replica_names(project))
     return with_absolute_folders(scenario, path.parent)
 
 
-def _raise_first_problem(candidates: Iterable[Problem], name: str, positions: Positions) -> None:
+def raise_first_problem(candidates: Iterable[Problem], name: str, positions: Positions) -> None:
     """Raise ScenarioError for the first problem, if there is any. ``name`` is the name of the file."""
     if problem := next(iter(candidates), None):
         key, reason = problem
@@ -212,15 +216,28 @@ def _whitespace_hint(text: str, where: Position) -> str:
     return ""
 
 
-def scenario_from_parsed_yaml(value: Any, positions: Positions, name: str) -> Scenario:
-    """Convert parsed YAML (dicts, lists and scalars) into a validated Scenario. Raises ScenarioError."""
+def scenario_from_parsed_yaml(value: Any, positions: Positions, name: str, folder: Path = Path()) -> Scenario:
+    """Convert parsed YAML into a validated Scenario, whose table lies in ``folder``. Raises ScenarioError."""
     if isinstance(value, dict):  # as in Compose files, these keys only hold anchors
         value = {key: item for key, item in value.items() if not key.startswith("x-")}
-    return _with_default_step_ids(
-        convert_and_validate(
-            value, positions, name, Scenario, lambda read: problems(_with_default_step_ids(read))
-        )
-    )
+    read = _with_default_step_ids(convert_and_validate(value, positions, name, Scenario, lambda _: ()))
+    try:
+        scenario = complete_sites(read, partial(read_table_in, folder), has_nodes="nodes" in value)
+    except InvalidSites as error:
+        raise _make_error_at_position(name, _position_of_key(positions, error.key), str(error)) from None
+    if len(scenario.timeline) != len(read.timeline):
+        _renumber_steps(positions, original_step_numbers(read, scenario))
+    raise_first_problem(problems(scenario), name, positions)
+    return scenario
+
+
+def _renumber_steps(positions: Positions, originals: list[int]) -> None:
+    """Give each step the positions of the written step from which it comes."""
+    written = [(key, place) for key, place in positions.items() if key[:1] == ("timeline",) and key[1:]]
+    for key, _ in written:
+        del positions[key]
+    for number, original in enumerate(originals):
+        positions |= {("timeline", number, *key[2:]): place for key, place in written if key[1] == original}
 
 
 def _with_default_step_ids(scenario: Scenario) -> Scenario:
@@ -244,7 +261,7 @@ def convert_and_validate(
             _position_of_key(positions, _append_unknown_field_to_path(key, reason)),
             explain_validation_error(reason, value, key, kind),
         ) from None
-    _raise_first_problem(check(whole), name, positions)
+    raise_first_problem(check(whole), name, positions)
     return whole
 
 
@@ -369,50 +386,3 @@ def _position_of_key(positions: dict[Key, Position], key: Key) -> Position:
                 return place
         key = key[:-1]
     return 1, 1
-
-
-def with_absolute_folders(scenario: Scenario, beside: Path) -> Scenario:
-    """Return the scenario with its folder paths made absolute, resolving them against ``beside``."""
-    return map_folder_paths(scenario, lambda folder: str((beside / folder).resolve()))
-
-
-def with_relative_folders(scenario: Scenario, beside: Path) -> Scenario:
-    """Return the scenario with its paths made relative to the folder ``beside``, so it can be saved there."""
-    scenario = _map_compose_file_paths(scenario, lambda file: os.path.relpath(file, beside))
-    return map_folder_paths(scenario, lambda folder: os.path.relpath(folder, beside.resolve()))
-
-
-def _map_compose_file_paths(scenario: Scenario, changed: Callable[[str], str]) -> Scenario:
-    """Return the scenario with the function ``changed`` applied to the path of each Compose file."""
-    if isinstance(scenario.compose, str):
-        return replace(scenario, compose=scenario.compose and changed(scenario.compose))
-    return replace(scenario, compose=tuple(map(changed, scenario.compose)))
-
-
-def map_folder_paths(scenario: Scenario, changed: Callable[[str], str]) -> Scenario:
-    """Return the scenario with the function ``changed`` applied to each local folder path.
-
-    These are the `files` folders of containers and services, and the working folders of local commands.
-    """
-
-    def map_paths_in_program(program: AnyProgram) -> AnyProgram:
-        if not program.files:
-            return program
-        return replace(program, files=changed(program.files))
-
-    def map_paths_in_step(step: AnyStep) -> AnyStep:
-        match step:
-            case RunStep():
-                return replace(step, container=map_paths_in_program(step.container))
-            case ExecStep() if step.folder:
-                return replace(step, folder=changed(step.folder))
-            case CreateServiceStep():
-                return replace(step, service=map_paths_in_program(step.service))
-        return step
-
-    return replace(
-        scenario,
-        containers={name: map_paths_in_program(container) for name, container in scenario.containers.items()},
-        services={name: map_paths_in_program(service) for name, service in scenario.services.items()},
-        timeline=tuple(map_paths_in_step(step) for step in scenario.timeline),
-    )

@@ -57,12 +57,12 @@ def explain_validation_error(
     if (field := _FIELD.match(reason)) is not None:
         if field[1] == "missing required":
             return f'"{field[2]}" is missing here'
-        suggestion = _suggest_alternative(field[2], _allowed_keys_or_values(root, key, whole))
+        suggestion = suggest_alternative(field[2], _allowed_keys_or_values(root, key, whole))
         return f'"{field[2]}" means nothing here{suggestion}'
     if (value := _VALUE.match(reason)) is not None:
         steps_are = f' ("{suggested_command("scenario list-steps")}" describes them)'
         more = steps_are if key and key[-1] == "do" else ""
-        suggestion = _suggest_alternative(value[1], _allowed_keys_or_values(root, key, whole))
+        suggestion = suggest_alternative(value[1], _allowed_keys_or_values(root, key, whole))
         return f'"{value[1]}" means nothing here{suggestion}{more}'
     kind = _KIND.match(reason)
     if kind is not None and "object | array" in reason:  # a command: the list is its usual form
@@ -88,7 +88,8 @@ def list_step_syntaxes() -> Iterator[StepSyntax]:
         )
 
 
-def _suggest_alternative(wrong: str, known: Sequence[str]) -> str:
+def suggest_alternative(wrong: str, known: Sequence[str]) -> str:
+    """Return the end of an error message: the known word that is near to a wrong one, or else all."""
     known = [word for word in known if word]  # an empty value stands for a key that is left out
     by_lower_case = {word.lower(): word for word in known}
     if close := difflib.get_close_matches(wrong.lower(), by_lower_case, 1, cutoff=0.7):

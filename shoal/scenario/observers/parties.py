@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import dataclasses
 import math
+import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 
@@ -28,6 +29,9 @@ SWARM = "end"
 """The subject of the finding that Shoal's swarm has not recovered."""
 SWARM_PARTS = ("tables", "names", "containers")
 """The causes of that finding. They distinguish it from a finding about a container that is named "end"."""
+
+_MEASURES_SPEED = re.compile(r"throughput|p[\d.]+")
+"""The causes of findings about a rate, or about a percentile of latencies."""
 
 
 @dataclass(slots=True)
@@ -94,6 +98,8 @@ class FailureCauseClassifier:
         """The hosts that have lost their lease without a fault. Then the run cannot pass."""
         self.ineffective_changes: dict[str, None] = {}
         """The changes to a host's network that Shoal has not applied. With one, the run cannot pass."""
+        self.describe_lateness: Callable[[], str] = str
+        """Says how late Shoal has delivered delayed packets; "" if it was on time."""
         self._named = named_invariants
         self._first_bug = math.inf
         self._has_not_recovered = False
@@ -200,6 +206,8 @@ class FailureCauseClassifier:
         for trouble in self.troubles:
             if not is_certain and trouble.may_explain_finding_at(finding.at, is_history=is_timeless):
                 return discount(finding, f"{trouble}: {trouble.remedy}")
+        if _MEASURES_SPEED.fullmatch(finding.cause) and (lateness := self.describe_lateness()):
+            return discount(finding, lateness)
         if finding.kind != "crash" and (reasons := self._of_testbed() or self.ineffective_changes):
             return discount(finding, next(iter(reasons)))
         if self._is_bug_of_shoal(finding):

@@ -9,12 +9,14 @@ from shoal.scenario.docker.set_up import StartProject, run_setup_commands, set_u
 from shoal.scenario.observers.recovery import SwarmRecoveryCheck
 from shoal.scenario.ready.preparation import prepare_stores
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.sites import SITE_KEYS
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
 
 DEPLOYED_KEYS = (
     "nodes",
+    *SITE_KEYS,
     "compose",
     "place",
     "data",

@@ -106,7 +106,8 @@ class Run:
             testbed, self.docker, self.faults, self.tasks, partial(self.log.fail_run, "traffic")
         )
         self.executor: StepExecutor = self._create_step_executor()
-        self.lifecycle = self.executor.lifecycle
+        self.lifecycle, self.lateness = self.executor.lifecycle, self.executor.lateness
+        self.parties.describe_lateness = self.lateness.describe
         self.lifecycle.tried_points.spared = scenario.spare
         self.first_start = FirstStart(testbed, self.docker)
         self.recovery = SwarmRecoveryCheck(testbed, self.docker, lambda: self.parties.tests_programs)
@@ -176,6 +177,7 @@ class Run:
         scenario, testbed = self.scenario, self.testbed
         if shares_cluster:
             await self.docker.discover_containers()
+        await self.lateness.start()
         first = await testbed.take_swarm_snapshot()
         self._services.record_snapshot(first)
         self.executor.expectations.drops_before = count_drops(first)
@@ -365,6 +367,7 @@ class Run:
         testbed, log = self.testbed, self.log
         if not is_cut:
             self.invariants.on_snapshot(await testbed.take_swarm_snapshot())
+        await self.lateness.read_all()
         now, effects = testbed.now(), await self.fault_effects()
         done, output = log.steps_for_verdict(), await testbed.read_container_output()
         log.add_outcome(SHOAL_IS_SOUND.judged(testbed.collect_new_node_crashes()))
@@ -400,6 +403,8 @@ class Run:
             faults=effects,
             traffic=traffic_results(traffic_names, self.traffic.samples, effects, self.traffic.rates),
             story=tuple(log.story),
+            notes=(*result.notes, *self.lateness.notes),
+            delays=self.lateness.totals if self.lateness.totals.delivered else None,
         )
         return with_cause_from_evidence(with_accepted_failures(result, self.scenario.accept), output.lines)
 

@@ -17,6 +17,7 @@ from shoal.scenario.play.run import Run
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.roles import roles_of
+from shoal.scenario.schema.site_members import steps_for_hosts
 from shoal.scenario.schema.targets import with_one_target_per_step
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.failure_facts import FailureFacts
@@ -54,9 +55,11 @@ async def execute_steps_and_judge(
 async def _play_and_clean_up(run: Run) -> bool:
     try:
         await run.start_observers_and_traffic(shares_cluster=True)
-        is_whole = await _execute_in_order(
-            run, with_one_target_per_step(replace(run.scenario, nodes=len(run.testbed.node_names())), 0)
+        steps = (
+            each for step in run.scenario.timeline for each in steps_for_hosts(step, run.testbed.topology)
         )
+        on_hosts = replace(run.scenario, nodes=len(run.testbed.node_names()), timeline=tuple(steps))
+        is_whole = await _execute_in_order(run, with_one_target_per_step(on_hosts, 0))
         if is_whole:
             await run.traffic.stop_and_do_final_reads(run.watches.describe_competing_leaders)
     finally:

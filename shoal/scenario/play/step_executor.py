@@ -10,6 +10,7 @@ from shoal.scenario.docker.client import DockerClient, error_message, is_success
 from shoal.scenario.docker.swarm_client import SwarmClient
 from shoal.scenario.faults.counter import FaultEffectCounter
 from shoal.scenario.faults.damage import damage_file
+from shoal.scenario.faults.lateness import LatenessObserver
 from shoal.scenario.faults.lifecycle import LifecycleStepExecutor
 from shoal.scenario.faults.record import Fault, FaultHistory
 from shoal.scenario.observers.expectations import ExpectStepChecker
@@ -18,7 +19,8 @@ from shoal.scenario.play.local_command import LocalCommands
 from shoal.scenario.play.progress import WaitStepExecutor
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
-from shoal.scenario.schema.injections import fault_injection_requests
+from shoal.scenario.schema.injections import fault_injection_requests, node_groups_of
+from shoal.scenario.schema.site_members import describe_outsiders, with_site_members
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.step_keys import expected_error_of, node_of
 from shoal.scenario.schema.swarm_steps import RemoveNodeStep, SwarmStep
@@ -52,12 +54,13 @@ class StepExecutor:
         tasks: TaskScope,
         not_returned: Callable[[Fault, str, FailureFacts], None],
     ) -> None:
+        self.lateness = LatenessObserver(testbed)
         self._testbed, self._docker, self._progress = testbed, docker, progress
         self._swarm = SwarmClient(testbed, docker.living)
         self.record = record
         self._allows_local = False
         self.local_commands = LocalCommands()
-        self.counter = FaultEffectCounter(testbed, docker, self.record)
+        self.counter = FaultEffectCounter(testbed, docker, self.record, self.lateness)
         self.expectations = ExpectStepChecker(testbed, docker)
         self.lifecycle = LifecycleStepExecutor(
             testbed, docker, self.record, self.counter, tasks, not_returned
@@ -83,7 +86,7 @@ class StepExecutor:
             case model.DamageStep():
                 return await self._damage_file(number, step, f"{seed}/{step.id}")
             case model.ExpectStep():
-                await self.expectations.check(step)
+                await self._check_expectation(step)
             case model.ExecStep(local=True) if not self._allows_local:
                 raise Unsupported("only `play --allow-local` runs a command on your own machine")
             case model.ExecStep():
@@ -95,6 +98,14 @@ class StepExecutor:
             case _:
                 _check_response(await self._send_docker_request(step), step)
         return ""
+
+    async def _check_expectation(self, step: model.ExpectStep) -> None:
+        try:
+            await self.expectations.check(step)
+        except StepFailed:
+            if step.throughput:  # Shoal's lateness may be to blame
+                await self.lateness.read_all()
+            raise
 
     async def _execute_or_skip(
         self, number: int, step: model.LifecycleStep | model.CommandStep | model.WaitStep, seed: int
@@ -115,6 +126,7 @@ class StepExecutor:
     # -- faults -----------------------------------------------------------------------------------
 
     async def _begin_fault(self, number: int, step: FaultStep | model.DiskStep) -> str:
+        await self.lateness.before_step(step)
         fault, warnings = self.record.record_fault_start(number, step), ""
         try:
             if isinstance(step, model.DiskStep):
@@ -148,9 +160,12 @@ class StepExecutor:
 
     async def _inject_fault_into_nodes(self, fault: Fault, step: FaultStep) -> str:
         homes = {name: (placed.node,) for name, placed in self._docker.containers.items()}
-        warnings = []
-        for node, injection in fault_injection_requests(step, self._testbed.node_names(), homes):
-            fault.planes = injection.scope.planes
+        topology = self._testbed.topology
+        aimed = with_site_members(step, topology)
+        fault.step, fault.as_written = aimed, step
+        warnings = [note] if (note := describe_outsiders(node_groups_of(aimed), topology)) else []
+        for node, injection in fault_injection_requests(aimed, self._testbed.node_names(), homes):
+            fault.planes = tuple(dict.fromkeys((*fault.planes, *injection.scope.planes)))
             if warning := await self._testbed.inject_fault(node, injection):
                 fault.warnings.append(warning)
                 warnings.append(f"{node}: {warning}")

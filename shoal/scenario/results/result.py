@@ -9,6 +9,7 @@ import msgspec
 
 from shoal.judge.verdict import Finding, Harm, Verdict
 from shoal.judge.verdict import Line as Line
+from shoal.node.model.delays import DelayTotals
 from shoal.scenario.results.assertions import Assertion
 from shoal.scenario.results.coverage import Coverage
 from shoal.scenario.results.failure_ids import failure_id
@@ -188,6 +189,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """What the random faults have covered; None without `chaos`."""
     notes: tuple[str, ...] = ()
     """Where the steps differed from what the file says, such as faults that came late."""
+    delays: DelayTotals | None = None
+    """The packets that links and faults have delayed, and how late they arrived. The simulator has None."""
     engine_reason: str = ""
     """Which engine has played a run on virtual time, and why."""
     stubs: tuple[str, ...] = ()

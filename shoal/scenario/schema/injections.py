@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import TypeAlias
 
 from msgspec.structs import replace
 
@@ -21,6 +22,7 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import CallFaultStep
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep
 from shoal.scenario.schema.partition_shapes import unreachable_peers_in_ring
+from shoal.scenario.schema.site_members import ETCD, OUTSIDERS
 from shoal.scenario.schema.step import FaultStep
 
 WITHOUT_PEERS = {Plane.NAMES, Plane.TELEMETRY, Plane.TRACKING, Plane.BALANCERS}
@@ -33,6 +35,13 @@ _ONE_WAY = {
     Plane.TRACKING: Direction.OUTGOING,
     Plane.BALANCERS: Direction.OUTGOING,
 }
+_OPPOSITE = {
+    Direction.INCOMING: Direction.OUTGOING,
+    Direction.OUTGOING: Direction.INCOMING,
+    Direction.BOTH: Direction.BOTH,
+}
+FaultEnd: TypeAlias = tuple[str, tuple[str, ...], Direction]
+"""A node that has a fault, the peers that it affects, and the direction of the traffic."""
 CLOCK_ADVICE = "Play it on virtual time, or skew only a host's own clock: on: [node-2], planes: [clock]"
 
 
@@ -41,7 +50,8 @@ def fault_injection_requests(
 ) -> Iterator[tuple[str, FaultInjectionRequest]]:
     """Translate a fault step into (node, injection request) pairs. Raises InvalidParameter.
 
-    ``homes`` maps each container name to the nodes that have such a container.
+    ``homes`` maps each container name to the nodes that have such a container. The step names no sites:
+    see ``with_site_members``.
     """
     if isinstance(step, PartitionStep) and step.shape:
         step = _expand_partition_shape(step, nodes)
@@ -52,7 +62,7 @@ def fault_injection_requests(
     kind, chosen = step.to_impairment(), step.planes or step.default_planes()
     _check_fault_scope(step, chosen)
     _refuse_gossip_port(step)
-    ends = list(_affected_nodes_and_peers(step, nodes))
+    ends = _move_ends_to_hosts(list(_affected_nodes_and_peers(step, nodes)))
     _, peers, direction = ends[0]
     # To tell a caller outside from a container behind NAT, all nodes must name the senders of frames.
     has_two_ends = step.to or peers or (isinstance(step, CallFaultStep) and step.outside)
@@ -69,8 +79,39 @@ def fault_injection_requests(
             continue
         way = Direction.OUTGOING if _covers_all_node_pairs(step, chosen) else direction
         packets = containers, step.to, step.protocols, step.ports
-        scope = Scope(peers, way, chosen, step.networks, *packets, is_on_all_hosts=not node_groups_of(step))
+        others = tuple(peer for peer in peers if peer != ETCD)
+        planes = _planes_towards(peers, chosen)
+        scope = Scope(others, way, planes, step.networks, *packets, is_on_all_hosts=not node_groups_of(step))
         yield node, FaultInjectionRequest(kind, scope, step.lasts, step.id)
+
+
+def _planes_towards(peers: tuple[str, ...], planes: tuple[Plane, ...]) -> tuple[Plane, ...]:
+    """Return the planes of a host's fault. If etcd is one of the peers, they include the store."""
+    if peers == (ETCD,):
+        return (Plane.STORE,)
+    return (*planes, Plane.STORE) if ETCD in peers and Plane.STORE not in planes else planes
+
+
+def _move_ends_to_hosts(ends: list[FaultEnd]) -> list[FaultEnd]:
+    """Give the faults of etcd and of the user's machine to their peers, because only hosts apply faults."""
+    of_hosts = [end for end in ends if end[0] not in OUTSIDERS]
+    having = {node for node, _, _ in of_hosts}
+    moved: dict[str, FaultEnd] = {}
+    for outsider, peers, direction in (end for end in ends if end[0] in OUTSIDERS):
+        for host in (peer for peer in peers if peer not in having and peer not in OUTSIDERS):
+            earlier = moved[host][1] if host in moved else ()
+            moved[host] = host, (*earlier, outsider), _OPPOSITE[direction]
+    if not (of_hosts or moved):
+        raise InvalidParameter("no host lies in these sites: name a site that has one")
+    return [*of_hosts, *moved.values()]
+
+
+def hosts_parted_from_etcd(step: FaultStep) -> list[str]:
+    """Return the hosts of a fault's sides that do not have etcd, if one side has it."""
+    sides = node_groups_of(step)
+    if not any(ETCD in side for side in sides):
+        return []
+    return [name for side in sides if ETCD not in side for name in side if name not in OUTSIDERS]
 
 
 def has_call_faults(scenario: model.Scenario) -> bool:
@@ -140,9 +181,7 @@ def _refuse_gossip_port(step: FaultStep) -> None:
         )
 
 
-def _affected_nodes_and_peers(
-    step: FaultStep, nodes: Sequence[str]
-) -> Iterator[tuple[str, tuple[str, ...], Direction]]:
+def _affected_nodes_and_peers(step: FaultStep, nodes: Sequence[str]) -> Iterator[FaultEnd]:
     """Yield (node, affected peers, traffic direction) for each node that must apply a step's fault."""
     if isinstance(step, PartitionStep) and step.shape == "ring":
         for node, unreached in unreachable_peers_in_ring(step.on).items():

@@ -30,6 +30,7 @@ from shoal.scenario.schema.fault_steps import FAULT_STEPS
 from shoal.scenario.schema.rules import ScenarioRule
 from shoal.scenario.schema.saved_finding import SavedFinding
 from shoal.scenario.schema.services import ScenarioService
+from shoal.scenario.schema.sites import Hosts, ScenarioLink, ScenarioSite
 from shoal.scenario.schema.step import FaultStep, Step
 from shoal.scenario.schema.swarm_steps import SwarmStep
 from shoal.scenario.schema.values import Seconds, seconds
@@ -292,7 +293,17 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     about: str = ""
     """A longer description, for the report."""
     nodes: int = 3
-    """The number of hosts: node-1, node-2 and so on."""
+    """The number of hosts: node-1, node-2 and so on. With `sites`, it follows from them."""
+    sites: dict[str, Hosts | ScenarioSite] = {}
+    """The sites of the cluster, each with the number or the names of its hosts."""
+    round_trips: str = ""
+    """A CSV file with the round trips between the sites, in milliseconds."""
+    links: tuple[ScenarioLink, ...] = ()
+    """The links between the sites. Later entries refine earlier ones, and the table."""
+    machine_site: str = ""
+    """The site of your own machine; by default the first site."""
+    etcd_site: str = ""
+    """The site of the swarm's etcd; by default the first site."""
     compose: str | tuple[str, ...] = ""
     """A Compose file, a list of files to merge, or a project's folder. Its services become containers, beside
     a helper container named `client`."""

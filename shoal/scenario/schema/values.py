@@ -1,8 +1,18 @@
-"""Defines the basic types of the scenario schema: a duration, and a struct that rejects unknown keys."""
+"""Defines the basic types of the scenario schema: quantities, and a struct that rejects unknown keys."""
 
 from __future__ import annotations
 
+import re
+
 import msgspec
+
+BANDWIDTH_HINT = "write 512kbit, 10mbit or 1gbit"
+BYTES_HINT = "write 1400 or 256k"
+_PERCENT = re.compile(r"(\d+(?:\.\d+)?)%")
+_RATE = re.compile(r"(\d+(?:\.\d+)?)([kmg]?)(?:bit)?(?:/s)?", re.IGNORECASE | re.ASCII)
+_BYTES = re.compile(r"(\d{1,18})([km]?)b?", re.IGNORECASE | re.ASCII)
+_DECIMAL = {"": 1, "k": 10**3, "m": 10**6, "g": 10**9}
+_BINARY = {"": 1, "k": 1 << 10, "m": 1 << 20}
 
 
 class Seconds(float):
@@ -16,3 +26,29 @@ def seconds(default: float) -> Seconds:
 
 class Struct(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The base of all parts of a scenario."""
+
+
+def parse_fraction(text: str) -> float:
+    """Parse "10%" or "0.1" into a number from 0 to 1. Raises ValueError."""
+    percent = _PERCENT.fullmatch(text)
+    value = float(percent[1]) / 100 if percent is not None else float(text)
+    if not 0 <= value <= 1:
+        raise ValueError(text)
+    return value
+
+
+def parse_bandwidth(text: str) -> float:
+    """Parse a rate such as "10mbit" into bits per second. Raises ValueError."""
+    return _parse_with_unit_prefix(_RATE, _DECIMAL, text)
+
+
+def parse_bytes(text: str) -> float:
+    """Parse a size such as "256k" into bytes. Raises ValueError."""
+    return _parse_with_unit_prefix(_BYTES, _BINARY, text)
+
+
+def _parse_with_unit_prefix(pattern: re.Pattern[str], prefixes: dict[str, int], text: str) -> float:
+    match = pattern.fullmatch(text)
+    if match is None:
+        raise ValueError(text)
+    return float(match[1]) * prefixes[match[2].lower()]

@@ -16,8 +16,10 @@ from shoal.scenario.schema.fault_steps import ClockSkewStep, StoreMemberLostStep
 from shoal.scenario.schema.injections import skews_only_host_clocks
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.programs import all_programs, container_specs_for_targets, is_python, node_names
+from shoal.scenario.schema.site_members import hosts_named
 from shoal.scenario.schema.step_keys import expected_error_of, name_of, service_of
 from shoal.scenario.schema.swarm_steps import UpdateServiceStep
+from shoal.scenario.schema.topology import topology_of
 from shoal.scenario.validation.data_folders import ADVICE, disk_fault_targets, targets_without_data_folders
 from shoal.scenario.validation.limits import Key, Problem
 
@@ -234,7 +236,9 @@ def _clock_faults(scenario: Scenario) -> Iterator[tuple[Key, tuple[str, ...], tu
             yield ("chaos", number, "do"), chaos.nodes, chaos.containers
     for number, step in enumerate(scenario.timeline):
         if isinstance(step, ClockSkewStep) and not skews_only_host_clocks(step):
-            nodes = () if step.containers else step.on or node_names(scenario)
+            nodes = (
+                () if step.containers else hosts_named(step.on, topology_of(scenario)) or node_names(scenario)
+            )
             yield ("timeline", number, "do"), nodes, step.containers
 
 

@@ -19,10 +19,12 @@ from shoal.scenario.schema.programs import container_specs_for_targets, is_pytho
 from shoal.scenario.schema.roles import busiest_candidates, is_role, roles_of
 from shoal.scenario.schema.rules import rule_problems
 from shoal.scenario.schema.services import ScenarioService
+from shoal.scenario.schema.site_members import site_names, with_site_members
 from shoal.scenario.schema.step import FaultStep, with_default_id
 from shoal.scenario.schema.step_keys import StepWithContainer, crash_point_of, service_of
 from shoal.scenario.schema.swarm_steps import CreateServiceStep, RemoveNodeStep, SwarmStep, UpdateNodeStep
 from shoal.scenario.schema.targets import has_several_targets
+from shoal.scenario.schema.topology import topology_of
 from shoal.scenario.schema.variables import variable_problems
 from shoal.scenario.validation import limits
 from shoal.scenario.validation.background import traffic_and_watch_problems, unknown_exempted_name_problems
@@ -79,6 +81,7 @@ class _UndefinedNameChecker:
     def __init__(self, scenario: Scenario) -> None:
         self._scenario = scenario
         self._nodes = node_names(scenario)
+        self._topology = topology_of(scenario)
         self._networks = {*scenario.networks, "bridge", "host", "none"}
         self._containers = set(scenario.containers)
         self._services = set(scenario.services)
@@ -144,7 +147,10 @@ class _UndefinedNameChecker:
 
     def _check_step(self, key: Key, step: model.AnyStep) -> Iterator[Problem]:
         for path, node in nodes_named_in_step(step):
-            yield from self._check_name((*key, *path), node, self._nodes, "host")
+            if node not in site_names(self._topology):
+                yield from self._check_name((*key, *path), node, self._nodes, "host")
+            elif not isinstance(step, FaultStep):
+                yield (*key, *path), f'"{node}" is a site, and this step needs a host: name one of its hosts'
         yield from step_problems(step, key)
         if isinstance(step, model.LifecycleStep) and has_several_targets(step):
             yield from self._check_names((*key, "containers"), step.containers, self._containers, "container")
@@ -200,7 +206,8 @@ class _UndefinedNameChecker:
         yield from self._check_names((*key, "to"), step.to, self._containers, "container")
         anywhere = dict.fromkeys(step.containers, (*self._nodes, *step.on))
         try:
-            list(fault_injection_requests(step, self._nodes, anywhere if roles_of(step) else self._homes))
+            aimed = with_site_members(step, self._topology)
+            list(fault_injection_requests(aimed, self._nodes, anywhere if roles_of(step) else self._homes))
         except NodeError as error:
             yield key, str(error)
 
@@ -211,7 +218,8 @@ class _UndefinedNameChecker:
                     yield key, f'there is no {what} "{candidate}" in this scenario'
         may_be_role = key[0] in ("timeline", "chaos") and what in ("container", "host")
         if name not in known and not (may_be_role and is_role(name) and key[2:] != ("container", "on")):
-            yield key, f'there is no {what} "{name}" in this scenario'
+            sites = f", whose sites are {', '.join(self._scenario.sites)}" if self._scenario.sites else ""
+            yield key, f'there is no {what} "{name}" in this scenario{sites if what == "host" else ""}'
 
     def _check_names(
         self, key: Key, names: tuple[str, ...], known: Collection[str], what: str

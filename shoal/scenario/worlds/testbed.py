@@ -19,6 +19,8 @@ from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.node.disk_faults.crash_points import CrashPointSpec, DiskCallPattern
 from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.errors import NodeError, TimedOut
+from shoal.node.model.delays import DelayTotals
+from shoal.node.topology import Topology
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.schema.model import DiskStep
@@ -246,6 +248,11 @@ class Testbed(HostController, Protocol):
     has_virtual_time: bool
     avoids_polling: bool
     """Whether requests to hosts are expensive, as in the guest kernel, so that observers should send few."""
+    topology: Topology | None
+    """The cluster's sites and links, if it has any."""
+
+    async def read_delays(self, node: str) -> DelayTotals | None:
+        """Return a node's sums over delayed packets since its start; None if they are unknown."""
 
     async def wait_for_change(self, node: str, polled_ago_s: float) -> None:
         """Wait while a node's containers and faults are known to be the same as at the last poll."""

@@ -17,7 +17,8 @@ from shoal.cluster.testbed.compose_files import (
     run_command,
 )
 from shoal.masking.known import known_secrets
-from shoal.scenario.files.load import load, with_relative_folders
+from shoal.scenario.files.load import load
+from shoal.scenario.files.paths import with_relative_folders
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.plan.layout import scenario_for_compose_project
 from tests.support.choice import one_in
