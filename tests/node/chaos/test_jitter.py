@@ -29,9 +29,11 @@ def test_the_mean_holds_at_any_pace_and_no_packet_overtakes_its_connection(pace)
     table, rng = FaultTable(random.Random(1)), random.Random(2)
     table.inject_fault(FaultInjectionRequest(Delay(0.2, 0.15), Scope(), 3600), 0.0)
     delays = []
-    for flow in range(1500):
+    # Where both kinds of draw take turns, a connection needs some time to give back its excess.
+    packets = 1000 if pace in ("as fast as the delay", "random") else 10
+    for flow in range(30_000 // packets):
         now = last_due = 0.0
-        for _ in range(30):
+        for _ in range(packets):
             [(_, effect)] = table.apply_to_frame(b"frame", TRAFFIC, now, flow)
             assert effect.due >= last_due
             delays.append(effect.due - now)

@@ -99,7 +99,7 @@ def test_each_pair_of_hosts_has_the_round_trip_of_its_sites(seed) -> None:
 
     async def scenario(world) -> None:
         await settle(world, 3)
-        await containers(world)
+        addresses = await containers(world)
         for here, there in permutations(site_of, 2):
             pair = site_of[here], site_of[there]
             wanted_s = delays.get(pair, 0) + delays.get(pair[::-1], 0)
@@ -168,7 +168,7 @@ def test_jitter_of_a_link_keeps_its_mean_and_the_order_of_each_connection() -> N
 
 def test_faults_come_on_top_of_a_link_and_healing_leaves_it() -> None:
     async def scenario(world) -> None:
-        await containers(world)
+        addresses = await containers(world)
         fault(world, "node-1", Delay(0.1), Plane.DATA, direction=Direction.OUTGOING)
         assert await round_trip_s(world, 1, addresses[3]) == pytest.approx(0.18, abs=WIRE_S)
         assert await round_trip_s(world, 1, addresses[2]) == pytest.approx(0.1, abs=WIRE_S)
