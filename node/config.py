@@ -210,8 +210,8 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
             raise InvalidSetting(
                 "authority", ": a host that lets others join also needs certificates and store"
             )
-        if self.topology is not None and not self.topology.site_of(self.name):
-            raise InvalidSetting("topology", f": {self.name} lies in no site; add it to one")
+        if self.topology is not None and (problem := self.topology.problem_of_host(self.name, self.lease_s)):
+            raise InvalidSetting("topology", f": {problem}")
         for subnet, via in self.lan_routes.items():
             _check_route(subnet, via, ipaddress.IPv4Interface(self.lan_address).network)
         for pool in self.default_address_pools:

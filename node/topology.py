@@ -94,6 +94,15 @@ class Topology(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
         """Return the site of a host; "" if no site lists it."""
         return next((site for site, hosts in self.sites.items() if host in hosts), "")
 
+    def problem_of_host(self, host: str, lease_s: float) -> str:
+        """Say why a host with this lease cannot run in this topology; "" if it can."""
+        if not (site := self.site_of(host)):
+            return f"{host} lies in no site; add it to one"
+        # A node renews its lease a third of its duration after the last answer.
+        if lease_s < (least_s := 2 * self.round_trip_s(site, self.store_site)):
+            return f"{host} needs a lease of at least {least_s:g} s, twice its round trip to etcd"
+        return ""
+
     def link_between(self, source: str, destination: str) -> Link:
         """Return the link from one site to another site."""
         return next(link for link in self.links if (link.source, link.destination) == (source, destination))

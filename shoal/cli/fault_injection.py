@@ -7,10 +7,9 @@ from all nodes.
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import inspect
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Annotated, Any, get_args, get_origin, get_type_hints
 from urllib.parse import quote
@@ -20,6 +19,7 @@ from msgspec.structs import fields
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.compose_services import expand_compose_service_names
+from shoal.cli.fault_warnings import warnings_about_fault
 from shoal.cli.node_calls import call_node, call_nodes
 from shoal.cli.output import (
     Command,
@@ -42,11 +42,10 @@ from shoal.cluster.record import Cluster, ClusterError, NodeEntry, require_runni
 from shoal.node.chaos.durations import span
 from shoal.node.chaos.faults import Direction, FaultInjectionRequest, IpProtocol, is_plain_loss
 from shoal.node.chaos.kinds import Kind, Plane, default_planes
-from shoal.node.config import DATA_PORT
 from shoal.node.errors import InvalidParameter
 from shoal.node.swarm.address_book import LAN
 from shoal.scenario.schema.descriptions import describe_step
-from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep
+from shoal.scenario.schema.fault_steps import ClockSkewStep
 from shoal.scenario.schema.injections import fault_injection_requests, node_groups_of
 from shoal.scenario.schema.site_members import describe_outsiders, site_names, with_site_members
 from shoal.scenario.schema.step import ChaosCliParameter, ChaosCommand, FaultStep
@@ -212,13 +211,7 @@ def inject_and_print_fault(
     identity, unreached = _inject_on_all_nodes(
         entries, node_injections, may_miss=isinstance(step, ClockSkewStep)
     )
-    warnings = [
-        *unreached,
-        *spared,
-        *_shared_namespace_warnings(entries, step),
-        *_wrong_vxlan_port_warnings(entries, step),
-        *_no_target_warnings(entries, step, node_injections),
-    ]
+    warnings = [*unreached, *spared, *warnings_about_fault(entries, step, node_injections)]
     if as_json:
         nodes = [node for node, _ in node_injections]
         print_json({"id": identity, "nodes": nodes, "what": description, "warnings": warnings})
@@ -310,82 +303,6 @@ def _possible_hosts_by_container(
         known = suggested_command("ps --all", cluster.name)
         raise ClusterError(f'no running host has a container "{missing}": "{known}" lists all')
     return homes
-
-
-def _shared_namespace_warnings(entries: list[NodeEntry], step: FaultStep) -> Iterator[str]:
-    """Yield a warning for each target container whose network namespace is shared with other programs."""
-    named = {*step.containers, *step.to}
-    if not named:
-        return
-    for entry in entries:
-        for container in list_node_containers(entry) or ():
-            mode = container["HostConfig"]["NetworkMode"]
-            if named.isdisjoint(
-                (container_name_from_list_entry(container), *task_and_service_names(container))
-            ):
-                continue
-            if mode == "host":
-                yield (
-                    f'"{container_name_from_list_entry(container)}" uses the network of {entry.config.name}: '
-                    "the fault also hits all other programs in that network."
-                )
-            elif mode.startswith("container:"):
-                yield (
-                    f'"{container_name_from_list_entry(container)}" uses the network of another container: '
-                    "the fault hits both."
-                )
-
-
-def _wrong_vxlan_port_warnings(entries: list[NodeEntry], step: FaultStep) -> Iterator[str]:
-    """Yield a warning if a fault seems meant for VXLAN traffic, but names the wrong UDP port.
-
-    For example, the fault has `--port 4789`, but the swarm was created with another --data-path-port.
-    """
-    aims_at_vxlan = DATA_PORT in step.ports or (step.ports and Plane.DATA in step.planes)
-    if not aims_at_vxlan or step.containers or step.to:
-        return
-    ports = set()
-    for entry in entries:
-        with contextlib.suppress(EngineApiError, KeyError):  # only a manager knows it
-            ports.add(
-                EngineClient(entry.config.socket_path).request_json("GET", "/info")["Swarm"]["Cluster"][
-                    "DataPathPort"
-                ]
-            )
-    if ports and ports.isdisjoint(step.ports):
-        yield f"The swarm's data path port is {min(ports)}/udp, so the fault does not hit its VXLAN."
-
-
-def _no_target_warnings(
-    entries: list[NodeEntry], step: FaultStep, node_injections: Sequence[tuple[str, FaultInjectionRequest]]
-) -> Iterator[str]:
-    """Yield a warning if a fault targets a stopped container, or cuts off nodes that run no containers.
-
-    These cases are not errors, because the fault also applies to containers that start later.
-    """
-    if not {Plane.DATA, Plane.CONTAINERS} & {*node_injections[0][1].scope.planes}:
-        return
-    named = dict.fromkeys((*step.containers, *step.to))
-    cut = node_groups_of(step) if isinstance(step, PartitionStep) and not named else []
-    asked = {node for side in cut for node in side}
-    running = {
-        entry.config.name: list_node_containers(entry)
-        for entry in entries
-        if named or entry.config.name in asked
-    }
-    if named and None not in running.values():
-        names = {
-            name
-            for listed in running.values()
-            for container in listed or ()
-            for name in (container_name_from_list_entry(container), *task_and_service_names(container))
-        }
-        yield from (
-            f'"{name}" does not run: the fault acts when it does.' for name in named if name not in names
-        )
-    for side in cut:
-        if all(running.get(node) == [] for node in side):
-            yield f"No container runs on {' or '.join(side)}, so none there notices the fault yet."
 
 
 def _reject_store_fault_without_store(

@@ -17,6 +17,7 @@ from shoal.cluster.connections import connect_node
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry
 from shoal.node.internet.uplink import NAME as UPLINK
 from shoal.node.model.address import parse_ip
+from shoal.scenario.schema.distance import request_allowance_s
 
 ANSWER_WAIT_S = 1.5
 """How long the connection stays open. The relay accepts it at once, so only the capture shows an answer."""
@@ -41,7 +42,8 @@ def trace_from_machine(cluster: Cluster, destination: str) -> PacketPath:
     lan_address = config.lan_address.partition("/")[0]
     probe = Probe(config.name, UPLINK, parse_ip(lan_address), parse_ip(lan_address), target[1])
     sender = MachineSender("your machine", f"relay: {destination} leads to {lan_address}:{port}")
-    capture, _ = asyncio.run(capture_during(cluster, partial(_connect, target)))
+    wait_s = ANSWER_WAIT_S + request_allowance_s(cluster.topology)
+    capture, _ = asyncio.run(capture_during(cluster, partial(_connect, target, wait_s)))
     path = path_of_probe(capture, sender, probe, 0, "")
     replies = {hop.packet.role for hop in path.steps if (hop.sandbox, hop.point.stage) == (UPLINK, "deliver")}
     if Role.ACCEPTS in replies:
@@ -63,6 +65,6 @@ async def _find_host(cluster: Cluster, target: tuple[str, int]) -> NodeEntry:
     )
 
 
-def _connect(target: tuple[str, int]) -> None:
-    with contextlib.suppress(OSError), socket.create_connection(target, ANSWER_WAIT_S) as connection:
+def _connect(target: tuple[str, int], wait_s: float) -> None:
+    with contextlib.suppress(OSError), socket.create_connection(target, wait_s) as connection:
         connection.recv(1)

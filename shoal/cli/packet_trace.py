@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import math
 import os
 import re
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
@@ -18,6 +19,7 @@ from shoal.cluster.capture.alignment import in_causal_order, put_on_one_clock
 from shoal.cluster.capture.blame import Blame, NodeFault, blame_faults
 from shoal.cluster.capture.connection import follow_connection
 from shoal.cluster.capture.hops import HOST, Hop
+from shoal.cluster.capture.links import Route, blame_links, count_link_drops, describe_crossing
 from shoal.cluster.capture.paths import PathBuilder
 from shoal.cluster.capture.probe import PING_BYTES, Probe, address_resolution, describe_unanswered_arp
 from shoal.cluster.capture.reasons import explain_hop
@@ -26,8 +28,10 @@ from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry
 from shoal.machine import timeouts
 from shoal.node.chaos.changes import FaultChange
+from shoal.node.chaos.impairments.link import Delay
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import ActiveFault
+from shoal.node.datapath.drops import LINK_DROPS
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
@@ -35,6 +39,8 @@ from shoal.node.model.address import format_ip, join_address_and_port, parse_ip
 from shoal.node.model.capture import CapturedFrames, CaptureFilter
 from shoal.node.model.times import NANOSECONDS
 from shoal.node.stack.interface import is_loopback
+from shoal.node.topology import Link, Topology
+from shoal.scenario.schema.distance import request_allowance_s
 
 REPORT_TIMEOUT_S = 10.0  # for all nodes to deliver their captures after the ping
 CONNECT_S = 3.0
@@ -45,6 +51,8 @@ TOOLS_S = 60
 """The tools container exits by itself after this long, in case it is not removed."""
 FRAME_PLANES = {Plane.DATA, Plane.CABLE, Plane.CONTAINERS}
 Result = TypeVar("Result")
+SHORT_DELAY_S = 0.25
+"""A shorter delay does not explain that a probe got no answer."""
 HOPS_MAX = 200_000
 SOURCE_PORTS = range(61_000, 65_536)
 """Linux gives no client one of these ports, so the port identifies the traced connection."""
@@ -60,6 +68,8 @@ class PacketPath:
     """The faults that have dropped the packets."""
     suspects: tuple[NodeFault, ...] = ()
     """The faults that have hit some packets meanwhile, and cannot be ruled out."""
+    links: tuple[Link, ...] = ()
+    """The links between sites that have dropped packets, and in front of which the path ends."""
     reasons: tuple[str, ...] = ()
     """For each step, the rule or table row that decided; may be ""."""
     arp_error: str = ""
@@ -99,7 +109,11 @@ def trace(cluster: Cluster, entry: NodeEntry, container: str, destination: str) 
                 parse_ip(gateway[1] if gateway else address),
                 int(port) if port else None,
             )
-            sender = ProbeSender(engine, container, tools, f"route: {' '.join(route.split())}", is_busybox)
+            why, wait_s = (
+                f"route: {' '.join(route.split())}",
+                1 + math.ceil(request_allowance_s(cluster.topology)),
+            )
+            sender = ProbeSender(engine, container, tools, why, is_busybox, wait_s)
             if port and not is_busybox:
                 # The id is random, and yet the same for one seed.
                 marked = replace(probe, source_port=SOURCE_PORTS[int(tools, 16) % len(SOURCE_PORTS)])
@@ -149,6 +163,7 @@ class ProbeSender:
     route: str
     is_busybox: bool
     """Whether its nc is BusyBox's, which lacks -z, and cannot choose a client's port."""
+    wait_s: int = 1
 
     def send(self, probe: Probe) -> tuple[int, str]:
         """Run ping or nc, and return its exit code and output."""
@@ -156,13 +171,13 @@ class ProbeSender:
 
     def command(self, probe: Probe) -> list[str]:
         """Return the command that sends a probe."""
-        address = format_ip(probe.address)
+        address, wait = format_ip(probe.address), str(self.wait_s)
         if probe.port is None:
-            return ["ping", "-c", "1", "-W", "1", "-s", str(PING_BYTES), address]
+            return ["ping", "-c", "1", "-W", wait, "-s", str(PING_BYTES), address]
         if self.is_busybox:
-            return ["nc", "-w", "1", address, str(probe.port), "-e", "true"]
+            return ["nc", "-w", wait, address, str(probe.port), "-e", "true"]
         source = ["-p", str(probe.source_port)] if probe.source_port else []
-        return ["nc", "-z", "-v", "-w", "1", *source, address, str(probe.port)]
+        return ["nc", "-z", "-v", "-w", wait, *source, address, str(probe.port)]
 
 
 @contextmanager
@@ -252,6 +267,7 @@ class ClusterCapture:
     steps: PacketHopCollector
     faults: tuple[NodeFault, ...]
     missed: tuple[str, ...]
+    dropping_links: tuple[Route, ...] = ()
 
 
 def _send_and_follow(cluster: Cluster, sender: ProbeSender, probe: Probe) -> PacketPath:
@@ -275,12 +291,13 @@ async def capture_during(cluster: Cluster, work: Callable[[], Result]) -> tuple[
             )
             readers.append(asyncio.create_task(steps.read(config.name, answers)))
             clients[config.name] = client
+        asked = clients.values() if cluster.topology else ()
+        drops_before = count_link_drops([await client.fetch_status() for client in asked])
         before = await _active_faults(clients)
         result = await asyncio.to_thread(work)
         after = await _active_faults(clients)
-        missed = await steps.wait_for_captures(
-            {name: (await client.fetch_status()).now for name, client in clients.items()}
-        )
+        statuses = {name: await client.fetch_status() for name, client in clients.items()}
+        missed = await steps.wait_for_captures({name: status.now for name, status in statuses.items()})
         for reader in readers:
             reader.cancel()
     faults = [
@@ -289,7 +306,8 @@ async def capture_during(cluster: Cluster, work: Callable[[], Result]) -> tuple[
         if seen.hits > (before[name, identity].hits if (name, identity) in before else 0)
         and FRAME_PLANES & set(seen.fault.scope.planes)
     ]
-    return ClusterCapture(cluster, steps, tuple(faults), missed), result
+    dropping = tuple(count_link_drops(statuses.values()) - drops_before)
+    return ClusterCapture(cluster, steps, tuple(faults), missed, dropping), result
 
 
 def path_of_probe(
@@ -308,32 +326,46 @@ def path_of_probe(
     names = {entry.config.underlay_address: entry.config.name for entry in cluster.nodes}
     lacks_neighbor = bool(code and not missed and describe_unanswered_arp(walk, address))
     blame = blame_faults(capture.faults, walk, names, lacks_neighbor=lacks_neighbor) if code else Blame()
+    links = blame_links(walk, names, cluster.topology, capture.dropping_links) if code else ()
+    if links:
+        blame = blame._replace(
+            suspects=tuple(fault for fault in blame.suspects if not _is_short_delay(fault))
+        )
     arp_error = describe_unanswered_arp(walk, address, is_free_of_faults=not blame.suspects)
     return PacketPath(
         steps=tuple(walk),
         answered=code == 0,
         culprits=blame.culprits,
         suspects=blame.suspects,
-        reasons=tuple(_explain(hop, names) or (sender.route if hop is first else "") for hop in walk),
-        arp_error=arp_error if lacks_neighbor and not blame.culprits else "",
+        links=links,
+        reasons=tuple(
+            _explain(hop, names, cluster.topology) or (sender.route if hop is first else "") for hop in walk
+        ),
+        arp_error=arp_error if lacks_neighbor and not (blame.culprits or links) else "",
         output=_last_output_line(address, output) if code else "",
         places=(sender.container, *(connection.places() if connection else ())),
-        gaps=tuple(connection.gaps()) if connection else (),
+        gaps=tuple(connection.gaps()) if connection and not links else (),
         is_ambiguous=len(found) > 1,
         missed=missed,
         refused=code != 0 and os.strerror(errno.ECONNREFUSED) in output,  # nc exits with 1 on any error
     )
 
 
-def _explain(hop: Hop, names: Mapping[str, str]) -> str:
+def _is_short_delay(fault: NodeFault) -> bool:
+    kind = fault[1].fault.kind
+    return isinstance(kind, Delay) and kind.delay_s + kind.jitter_s < SHORT_DELAY_S
+
+
+def _explain(hop: Hop, names: Mapping[str, str], topology: Topology | None) -> str:
     """Explain a hop. At the entry of a tunnel, add the outer headers as `shoal capture` has them."""
     reason, outer = explain_hop(hop, names), hop.point.outer
+    if hop.verdict in LINK_DROPS and (link := describe_crossing(hop, names, topology)):
+        return f"{reason}; {link}"
     if outer is None or hop.point.stage != "encapsulate" or hop.verdict:
         return reason
     ends = f"{outer.source} > {outer.destination}"
-    return (
-        f"{reason}; {f'ESP {ends}' if outer.is_sealed else f'UDP {ends}:{outer.udp_port}'}, VNI {outer.vni}"
-    )
+    headers = f"{f'ESP {ends}' if outer.is_sealed else f'UDP {ends}:{outer.udp_port}'}, VNI {outer.vni}"
+    return "; ".join(filter(None, (reason, describe_crossing(hop, names, topology), headers)))
 
 
 def _last_output_line(address: str, output: str) -> str:

@@ -39,11 +39,13 @@ def format_path(walk: PacketPath) -> list[str]:
         )
     lines.append("")
     lines += warnings_about(walk)
+    lost = "MAYBE LOST" if walk.culprits or walk.suspects or walk.links[1:] else "LOST"
+    lines += (f"{lost} on the link {link.route}, which has dropped packets meanwhile" for link in walk.links)
     for word, faults in (("LOST", walk.culprits), ("MAYBE LOST", walk.suspects)):
         for node, seen in faults:
             what = f"{describe_active_fault(seen)}, {seen.remaining_s:.0f} s left"
             lines.append(f"{word} to fault {seen.fault.id} on {node}: {what}")
-    if not walk.steps and not walk.missed:
+    if not (walk.steps or walk.missed or walk.links):
         lines.append(_explain_empty_capture(walk))
     if walk.arp_error:
         lines.append(f"LOST: {walk.arp_error}")

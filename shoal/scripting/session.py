@@ -34,6 +34,7 @@ from shoal.scenario.play.run import Run
 from shoal.scenario.results.result import StepResult
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
+from shoal.scenario.schema.distance import longest_round_trip_s
 from shoal.scenario.schema.model import AnyStep
 from shoal.scenario.schema.programs import all_programs, is_python
 from shoal.scenario.schema.roles import roles_of, step_role_problems
@@ -128,6 +129,10 @@ class ScriptSession:
     def sleep(self, seconds: float) -> None:
         """Let the swarm run for ``seconds``, in virtual time if it is simulated."""
         self.wait_for(self.testbed.sleep_until(self.testbed.now() + seconds))
+
+    def record_new_container(self) -> None:
+        """Set ``known_at``, because a container has just started."""
+        self.known_at = self.testbed.now() + PROPAGATION_S + longest_round_trip_s(self.testbed.topology)
 
     def poll(self, look: Callable[[], Value | None], timeout_s: float, problem: str) -> Value:
         """Call ``look`` repeatedly until it returns a value other than None, and return that value.
@@ -316,7 +321,7 @@ class ScriptSession:
         Give up silently after a short timeout, because a fault may have cut some hosts off.
         """
         with suppress(TimeoutError):
-            async with timeouts.timeout(SPREAD_S):
+            async with timeouts.timeout(SPREAD_S + longest_round_trip_s(self.testbed.topology)):
                 for host in tuple(self.docker.living):
                     while not await self.docker.is_network_visible_on_node(host, network):
                         await self.testbed.sleep_until(self.testbed.now() + SPREAD_POLL_S)

@@ -14,7 +14,7 @@ from shoal.scenario.schema.site_members import all_others
 from shoal.scenario.schema.values import Seconds
 from shoal.scripting.container import Container
 from shoal.scripting.logs import LogLine
-from shoal.scripting.session import PROPAGATION_S, ScriptSession
+from shoal.scripting.session import ScriptSession
 from shoal.scripting.story import format_failure_log
 from shoal.scripting.systems import ComposeAndTrafficMixin
 
@@ -103,7 +103,7 @@ class Swarm(ComposeAndTrafficMixin):
         if "files" in options:
             options = {"image": "python", **options, "files": os.fspath(options["files"])}
         self.do("run", name=name, container={"on": on, "command": command, **options})
-        self._session.known_at = self.now + PROPAGATION_S
+        self._session.record_new_container()
         return Container(self._session, name, on)
 
     @property

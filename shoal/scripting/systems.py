@@ -20,7 +20,6 @@ from shoal.scenario.validation.traffic import CLIENTS_MAX, traffic_problems
 from shoal.scenario.worlds.testbed import StepFailed, Unsupported
 from shoal.scripting.container import Container
 from shoal.scripting.session import (
-    PROPAGATION_S,
     Refused,
     ScriptSession,
     build_partial_scenario,
@@ -88,7 +87,7 @@ class ComposeAndTrafficMixin:
         for note in running.copy_notes:
             output.warn_once(note)
         session.wait_for(session.run.add_partial_scenario(scenario))
-        session.known_at = testbed.now() + PROPAGATION_S
+        session.record_new_container()
         placed = session.docker.containers
         return {
             name: Container(session, name, container.node)

@@ -49,9 +49,16 @@ from shoal.simulator.play import play as play_simulated
 from shoal.simulator.testbed import open_simulation
 
 
+class _Default(int):
+    """A default that can be told from the same number in a call."""
+
+
+_DEFAULT_NODES = _Default(3)
+
+
 @contextmanager
 def simulated(
-    nodes: int | None = None,
+    nodes: int = _DEFAULT_NODES,
     seed: int = 0,
     settings: Mapping[str, str] | None = None,
     *,
@@ -66,7 +73,7 @@ def simulated(
     With ``formed=False`` the hosts belong to no swarm, until the script sends the requests of
     `docker swarm init` and `join`. ``recovery`` (in seconds) and the ``checks`` settle, may_crash, may_exit,
     may_panic and may_stay_down mean the same as these keys in a scenario file. So do sites, round_trips,
-    links, machine_site and etcd_site. Without ``nodes`` or sites, the swarm has three hosts.
+    links, machine_site and etcd_site. With sites, ``nodes`` follows from them.
 
     Leaving the block raises AssertionError if the swarm's verdict is "failed", and Undecided if it is
     "undecided". A fault that had no effect gives only a UserWarning. For a failed workload, see
@@ -86,7 +93,7 @@ def simulated(
     True
     """
     check_no_running_event_loop()
-    if nodes is not None and nodes < 1:
+    if nodes < 1:
         raise ValueError(f"a swarm has at least one host, not {nodes}")
     scenario = _initial_scenario(nodes, settings or {}, recovery, checks)
     with _masking_secrets_in_errors(), asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
@@ -102,7 +109,12 @@ def simulated(
 
 @contextmanager
 def live(
-    name: str = "", nodes: int | None = None, seed: int = 0, *, recovery: float | None = None, **checks: Any
+    name: str = "",
+    nodes: int = _DEFAULT_NODES,
+    seed: int = 0,
+    *,
+    recovery: float | None = None,
+    **checks: Any,
 ) -> Iterator[Swarm]:
     """Provide a live cluster (real processes, etcd and time) for a `with` block. Raises ClusterError.
 
@@ -161,7 +173,7 @@ def _masking_secrets_in_errors() -> Iterator[None]:
 
 
 def _initial_scenario(
-    nodes: int | None, settings: Mapping[str, str], recovery: float | None, checks: dict[str, Any]
+    nodes: int, settings: Mapping[str, str], recovery: float | None, checks: dict[str, Any]
 ) -> Scenario:
     """Build a scenario without steps from the arguments of ``shoal.simulated`` or ``shoal.live``.
 
@@ -179,9 +191,9 @@ def _initial_scenario(
         fields = {**fields, "round_trips": os.fspath(table)}
     scenario = build_partial_scenario(", ".join(fields), fields)
     scenario = replace(scenario, settings={name: str(value) for name, value in settings.items()})
-    scenario = scenario if nodes is None else replace(scenario, nodes=nodes)
+    scenario = replace(scenario, nodes=int(nodes))
     try:
-        return complete_sites(scenario, partial(read_table_in, Path()), has_nodes=nodes is not None)
+        return complete_sites(scenario, partial(read_table_in, Path()), has_nodes=nodes is not _DEFAULT_NODES)
     except InvalidSites as error:
         raise ValueError(f"{error.key[0]}: {error}") from None
 

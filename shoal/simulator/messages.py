@@ -20,6 +20,7 @@ from shoal.node.wire import ethernet, ipv4, tcp, udp
 from shoal.node.wire.malformed import MalformedPacket
 from shoal.report import messages as report
 from shoal.scenario.results.result import Message
+from shoal.scenario.schema.distance import longest_round_trip_s
 from shoal.simulator.world import World, WorldListener
 
 KEPT = 4000
@@ -38,6 +39,7 @@ class ContainerMessageRecorder(WorldListener):
 
     def __init__(self, world: World) -> None:
         self._clock = world.clock
+        self._flight_s = FLIGHT_S + longest_round_trip_s(world.topology)
         self._log = report.MessageLog(KEPT)
         """The messages, keyed by their frame. A message's target is an IP address until it arrives."""
         self._names: dict[str, str] = {}
@@ -95,7 +97,7 @@ class ContainerMessageRecorder(WorldListener):
                 source=sent.source,
                 target=sent.target if sent.arrived else self._homes.get(sent.target, sent.target),
                 what=sent.text,
-                arrived=sent.arrived or sent.at - start > end - FLIGHT_S,
+                arrived=sent.arrived or sent.at - start > end - self._flight_s,
             )
             for sent in self._log.sent
             if sent.at - start <= end

@@ -20,6 +20,7 @@ from shoal.node.errors import Unavailable
 from shoal.node.model.delays import DelayTotals
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.results.result import Line
+from shoal.scenario.schema.distance import request_allowance_s
 from shoal.scenario.schema.model import DiskStep
 from shoal.scenario.worlds.channel import ExecStreams
 from shoal.scenario.worlds.exchanges import NodeRequestRecord
@@ -66,7 +67,7 @@ async def open_simulation(
     testbed = SimulatedTestbed(world)
     before_start(world)
     await world.__aenter__()
-    await world.clock.sleep(FORM_S)
+    await world.clock.sleep(FORM_S + request_allowance_s(testbed.topology))
     return world, testbed
 
 
@@ -78,7 +79,7 @@ class SimulatedTestbed(WorldListener):
 
     def __init__(self, world: World) -> None:
         self._world = world
-        self.topology = next(iter(world.hosts.values())).config.topology
+        self.topology = world.topology
         self.clients = SimulatedDockerClient(world)
         self._state = SimulationSnapshotter(world)
         self._start = 0.0

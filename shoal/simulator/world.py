@@ -25,6 +25,7 @@ from shoal.node.config import LanNeighborAddresses, NodeConfig
 from shoal.node.dependencies import NodeIoDependencies, StoreAndRpcInterceptors
 from shoal.node.interfaces import NullPluginTransport, NullPortPublisher, Plugins, RealMachinePortPublisher
 from shoal.node.tasks import exception_event_fields
+from shoal.node.topology import Topology
 from shoal.scenario.worlds.exchanges import OWN, SWARM, NodeRequestRecord
 from shoal.simulator.event_log import WORLD, EventLog
 from shoal.simulator.exchange_reporter import NodeRequestTracer, TracingControlClient, TracingStore
@@ -259,6 +260,11 @@ class World:
             interceptors=self._create_interceptors(name),
             link_queues=self.transport.link_queues,
         )
+
+    @property
+    def topology(self) -> Topology | None:
+        """The sites and links of the hosts, if they have any."""
+        return next(iter(self.hosts.values())).config.topology
 
     def start_task_on_node(self, name: str, work: Coroutine[Any, Any, Result]) -> asyncio.Task[Result]:
         """Start a coroutine as an asyncio task of the node ``name``. Freezing the node suspends the task."""

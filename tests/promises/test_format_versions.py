@@ -121,7 +121,7 @@ def test_a_newer_cluster_is_left_alone(place):
     content = make_newer(record := place.path / "home/new/cluster.json")
     (place.path / "home/old/cluster.json").write_text("damaged")
     for line in ("status --name new", "up -d --simulated --name new", "down --all"):
-        assert f"{record} {NEWER.replace('up to 1', 'up to 4')}stop the cluster" in place.refusal(line)
+        assert f"{record} {NEWER.replace('up to 1', 'up to 5')}stop the cluster" in place.refusal(line)
     assert record.read_bytes() == content
     assert not (place.path / "home/old").exists()
 
@@ -131,7 +131,7 @@ def test_a_newer_cluster_is_left_alone(place):
 def test_recordings_that_cannot_be_played_are_refused(place):
     home = place.path / "home/old"
     with place.cluster("lab start 1 --as Ada"):
-        assert place.json("home/old/cluster.json")[MARK] == 4
+        assert place.json("home/old/cluster.json")[MARK] == 5
         start = (home / "saved/start.jsonl").read_text()
         assert json.loads(start.partition("\n")[0])[MARK] == 4
         unknown = '[0.5,{"type":"Teleport"}]\n'

@@ -37,6 +37,8 @@ class NodeCrashLogScanner:
         self.unchecked = Verdict(undecided=(reason,) if self._unread else ())
         self.troubles: dict[str, None] = {}
         """The reasons why this run is undecided, such as Shoal's own timeouts or a full disk."""
+        self.killed_during_sync: list[str] = []
+        """The nodes killed with unfinished syncs, until a verdict reports them."""
         self._place = None if cluster.is_remote else cluster.directory.parent
         self.full_disk = ""
         """An error message if the cluster's disk was ever full, so that writes failed; otherwise ""."""
@@ -104,10 +106,13 @@ class NodeCrashLogScanner:
         ``start`` is the start of the run in time.monotonic(); crash times are relative to it.
         """
         self.scan_new_lines()
+        busy = "{} lost its power before it had finished all syncs: run it again, with less load"
+        unfinished, self.killed_during_sync = tuple(map(busy.format, self.killed_during_sync)), []
         return (
             self._crashes.pop_new_crashes_as_verdict(start)
             + Verdict(undecided=tuple(self.troubles))
             + self.unchecked
+            + Verdict(undecided=unfinished)
         )
 
     def close(self) -> None:

@@ -98,8 +98,6 @@ class LiveTestbed:
         self._killed: dict[str, None] = {}
         self._paused: dict[str, None] = {}
         self._faults = {node: self._new_fault_tracker(node) for node in self._clients}
-        self._unfinished: list[str] = []
-        """The nodes killed with unfinished syncs, until ``collect_new_node_crashes`` reports them."""
         self.is_node_idle = idle_nodes.IdleNodeCheck(cluster)
         self._one_by_one = ThreadPoolExecutor(max_workers=1)
         self._output = LiveOutputCollector(self.hosts, is_timed=times_output)
@@ -181,7 +179,7 @@ class LiveTestbed:
         self._killed[node] = None
         self._paused.pop(node, None)
         if await self._run_serially_in_thread(self.hosts[node].power.kill) == "killed during a sync":
-            self._unfinished.append(node)
+            self.crash_logs.killed_during_sync.append(node)
         self._output.record_node_killed(node)
 
     async def freeze_nodes_simultaneously(self, nodes: Sequence[str]) -> None:
@@ -279,9 +277,8 @@ class LiveTestbed:
             return ()
 
     async def read_delays(self, node: str) -> DelayTotals | None:
-        if node not in self._killed and node not in self._paused:
-            with suppress(NodeUnreachable, NodeError):
-                return (await self._clients[node].fetch_status()).delays
+        with suppress(KeyError, NodeUnreachable, NodeError):
+            return (await dict(self.reachable_node_clients())[node].fetch_status()).delays
         return None
 
     async def inject_disk_fault(self, node: str, step: model.DiskStep) -> Callable[[], int]:
@@ -380,11 +377,9 @@ class LiveTestbed:
         return self.crash_logs.troubles
 
     def collect_new_node_crashes(self) -> Verdict:
-        busy = "{} lost its power before it had finished all syncs: run it again, with less load"
-        unfinished = Verdict(undecided=tuple(map(busy.format, self._unfinished)))
-        self._unfinished.clear()
-        crashes = self.crash_logs.verdict_for_new_crashes(self._start)
-        return crashes + self._disks.collect_fuse_server_crashes() + unfinished
+        return (
+            self.crash_logs.verdict_for_new_crashes(self._start) + self._disks.collect_fuse_server_crashes()
+        )
 
     async def follow_calls(self) -> None:
         if not self._follows_calls:

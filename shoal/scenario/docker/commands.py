@@ -13,6 +13,7 @@ from shoal.machine import timeouts
 from shoal.node.runtime.console import LOST
 from shoal.scenario.docker.http_exchange import WrongResponse, check_response, http_request_command
 from shoal.scenario.schema.containers import ScenarioContainer
+from shoal.scenario.schema.distance import request_allowance_s
 from shoal.scenario.schema.http_request import HttpRequest
 from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import Outcome, StepFailed, Testbed, command_failure
@@ -23,8 +24,13 @@ TIMEOUT_S = 1.0
 """The grace period beyond a command's own timeout."""
 STARTING_S = 10.0
 """How long a real program may need to start on a busy machine."""
+PING_S, FETCH_S = 1.0, 2.0
+"""The default timeouts in a cluster without sites."""
 THROUGHPUT_S = 0.5
 THROUGHPUT_BYTES_MAX = 1 << 22
+THROUGHPUT_ROUND_TRIPS = 50
+"""Between sites, a transfer lasts this much longer, so that TCP's slow start is a small part of it."""
+FAR_THROUGHPUT_BYTES_MAX = 1 << 26
 THROUGHPUT_PORT = 5201
 CLOCK_S = 0.001
 """The lower bound of a measured duration, which avoids a division by zero."""
@@ -148,8 +154,9 @@ class ContainerCommandRunner:
             return (await self.execute(name, ("true",), self._startup_grace_s, is_own=True)).code >= 0
         return 0 <= outcome.code < NOT_EXECUTABLE
 
-    async def ping(self, source: str, to: str, timeout_s: float = 1.0) -> Outcome:
+    async def ping(self, source: str, to: str, timeout_s: float | None = None) -> Outcome:
         """Send one ICMP echo request from container ``source`` to a name or address."""
+        timeout_s = PING_S + self._distance_s if timeout_s is None else timeout_s
         command = ("ping", "-c", "1", "-W", self._format_timeout(timeout_s), to)
         return await self.execute(source, command, timeout_s + self._startup_grace_s, is_own=True)
 
@@ -157,11 +164,14 @@ class ContainerCommandRunner:
         """Resolve a name with nslookup in container ``source``."""
         return await self.execute(source, ("nslookup", name), timeout_s + TIMEOUT_S, is_own=True)
 
-    async def send_http_request(self, source: str, request: HttpRequest, timeout_s: float = 2.0) -> Outcome:
+    async def send_http_request(
+        self, source: str, request: HttpRequest, timeout_s: float | None = None
+    ) -> Outcome:
         """Send an HTTP request by running a command in the container ``source``.
 
         The returned outcome has exit code 0 if the response has an expected HTTP status.
         """
+        timeout_s = FETCH_S + self._distance_s if timeout_s is None else timeout_s
         # BusyBox 1.35, of Debian 12, crashes with `wget -T`.
         command = ("timeout", self._format_timeout(timeout_s), *http_request_command(request))
         outcome = await self.execute(source, command, timeout_s + self._startup_grace_s, is_own=True)
@@ -200,6 +210,17 @@ class ContainerCommandRunner:
         return max((took_s for outcome, took_s in tries if outcome.code >= 0), default=0.0)
 
     @property
+    def _distance_s(self) -> float:
+        return request_allowance_s(self._testbed.topology)
+
+    def _round_trip_s(self, name: str, other: str) -> float:
+        """Return the round trip between the sites of two containers; 0 if they are not known."""
+        topology, ends = self._testbed.topology, [self.containers.get(end) for end in (name, other)]
+        if topology is None or None in ends:
+            return 0.0
+        return topology.round_trip_s(*(topology.site_of(end.node) for end in ends if end))
+
+    @property
     def _startup_grace_s(self) -> float:
         """The seconds added to a command's timeout to allow for a slow start of its process."""
         return TIMEOUT_S if self._testbed.world == "simulated" else STARTING_S
@@ -215,10 +236,15 @@ class ContainerCommandRunner:
         """Measure the TCP throughput between two containers in bits per second. Raises StepFailed.
 
         BusyBox's nc sends as much data as the rate ``wanted`` would transfer in half a second, and exits when
-        the peer closes the connection. The time to start the process is subtracted.
+        the peer closes the connection. The times to start the process, and to open and close a connection
+        between sites, are subtracted.
         """
-        size = min(int(wanted / 8 * THROUGHPUT_S) + 1, THROUGHPUT_BYTES_MAX)
-        limit_s = 10 * THROUGHPUT_S + TIMEOUT_S
+        round_trip_s = self._round_trip_s(source, to)
+        lasts_s = THROUGHPUT_S + THROUGHPUT_ROUND_TRIPS * round_trip_s
+        size = min(
+            int(wanted / 8 * lasts_s) + 1, FAR_THROUGHPUT_BYTES_MAX if round_trip_s else THROUGHPUT_BYTES_MAX
+        )
+        limit_s = 10 * lasts_s + TIMEOUT_S
         serve = f"sleep {limit_s:g} | busybox nc -l -p {THROUGHPUT_PORT} >/dev/null"
         send = f"head -c {size} /dev/zero | busybox nc {to} {THROUGHPUT_PORT}"
         serving = asyncio.ensure_future(self.execute(to, ("sh", "-c", serve), limit_s))
@@ -234,7 +260,7 @@ class ContainerCommandRunner:
             await asyncio.gather(serving, return_exceptions=True)
         if outcome.code != 0:
             raise StepFailed(last_line(outcome.text), command_failure(outcome))
-        return size * 8 / max(took_s - start_s, CLOCK_S)
+        return size * 8 / max(took_s - start_s - 2 * round_trip_s, CLOCK_S)
 
     async def _run_and_time(self, name: str, text: str, limit_s: float) -> tuple[Outcome, float]:
         """Run a shell command line. Return its outcome and its duration in seconds."""

@@ -21,6 +21,7 @@ from shoal.scenario.invariants.names import DnsInvariant
 from shoal.scenario.invariants.snapshot import SWARM, SwarmSnapshot
 from shoal.scenario.invariants.tables import ForwardingTableInvariant
 from shoal.scenario.invariants.views import MembershipInvariant, ViewMatchesStoreInvariant
+from shoal.scenario.schema.distance import longest_round_trip_s
 from shoal.scenario.worlds.testbed import Outcome, Testbed
 
 PAUSE_S, PAUSE_S_MAX = 0.01, 0.1
@@ -102,6 +103,11 @@ class SwarmRecoveryCheck:
         self._docker = docker
         self._convergence = SwarmConvergenceCheck()
 
+    @property
+    def ping_s(self) -> float:
+        """How long a ping of this check waits for its reply."""
+        return PING_S + longest_round_trip_s(self._testbed.topology)
+
     async def wait_for_recovery(
         self, within_s: float, may_ping: Callable[[], bool] = lambda: True
     ) -> RecoveryTimes:
@@ -174,9 +180,9 @@ class SwarmRecoveryCheck:
         """Send a ping that the nodes recognise as Shoal's own, and do not report as a contact."""
         is_simulated = self._testbed.world == "simulated"
         # BusyBox accepts only whole seconds.
-        wait_s, start_s = (PING_S, TIMEOUT_S) if is_simulated else (math.ceil(PING_S), STARTING_S)
+        wait_s, start_s = (self.ping_s, TIMEOUT_S) if is_simulated else (math.ceil(self.ping_s), STARTING_S)
         command = (*PROBE_COMMAND, "-c", "1", "-W", f"{wait_s:g}", address)
-        return await self._docker.execute(source, command, PING_S + start_s, is_own=True)
+        return await self._docker.execute(source, command, self.ping_s + start_s, is_own=True)
 
 
 def pairs_to_ping(snapshot: SwarmSnapshot) -> list[tuple[str, str, str]]:

@@ -11,7 +11,7 @@ import asyncio
 from shoal.node.chaos.kinds import Plane
 from shoal.node.tasks import TaskScope
 from shoal.scenario.faults.record import FaultHistory
-from shoal.scenario.observers.recovery import PING_S, SwarmRecoveryCheck
+from shoal.scenario.observers.recovery import SwarmRecoveryCheck
 from shoal.scenario.results.result import StepResult, SwarmRecoveryMeasurement
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import StoreMemberLostStep
@@ -20,8 +20,8 @@ from shoal.scenario.worlds.testbed import Testbed
 
 MEASURED_MAX = 20
 """With more faults, recovery from each is not measured: they overlap, and every snapshot takes time."""
-PING_MARGIN_S = PING_S + 0.25
-"""No round of pings starts within this time before a fault."""
+PING_MARGIN_S = 0.25
+"""A round of pings must be over this long before a fault, or it does not start."""
 _PING_PLANES = {Plane.DATA, Plane.CONTAINERS, Plane.CLOCK}
 
 
@@ -67,7 +67,8 @@ class SwarmRecoveryTimer:
         self._ahead.pop(number, None)
 
     def _may_ping(self) -> bool:
-        is_near = any(at - PING_MARGIN_S < self._testbed.now() for at in self._ahead.values())
+        ping_s = self._recovery.ping_s + PING_MARGIN_S
+        is_near = any(at - ping_s < self._testbed.now() for at in self._ahead.values())
         return not is_near and not any(
             _would_fault_affect_pings(fault.step) for fault in self._record.active_faults()
         )

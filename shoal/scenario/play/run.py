@@ -61,6 +61,7 @@ from shoal.scenario.results.result import Result, StepResult
 from shoal.scenario.results.traffic_figures import traffic_results
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
+from shoal.scenario.schema.distance import longest_round_trip_s
 from shoal.scenario.schema.roles import RoleNotResolved
 from shoal.scenario.schema.step import with_default_id
 from shoal.scenario.schema.step_keys import node_of, source_of
@@ -138,6 +139,7 @@ class Run:
             self.parties.is_troubled,
             each_change=lambda: not self.parties.tests_programs,
         )
+        runner.packets.flight_s += longest_round_trip_s(self.testbed.topology)
         runner.readers.append(self.parties.record_ineffective_changes)
         return runner
 

@@ -112,7 +112,7 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     """The expected HTTP status; by default any below 400."""
     timeout: Seconds | None = None
     """After this time, a request has failed, and a workload's operation is unknown. The default is 1s, or 2s
-    for a workload."""
+    for a workload, plus six times the longest round trip between sites."""
     may_lose: int | str | None = None
     """How many requests may fail, such as `3` or `5%`; by default any number."""
     latency: dict[str, Seconds] = {}

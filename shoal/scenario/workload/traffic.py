@@ -8,6 +8,8 @@ import random
 from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
+from msgspec import structs
+
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import last_line
@@ -15,6 +17,8 @@ from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.results.result import Sample
 from shoal.scenario.results.traffic_figures import LATE_S, RequestRate
 from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.schema.distance import request_allowance_s
+from shoal.scenario.schema.values import Seconds
 from shoal.scenario.workload.clients import WorkloadRunner
 from shoal.scenario.workload.request_sender import RequestSender
 from shoal.scenario.workload.settling import IsIntact, Unsettled
@@ -128,6 +132,8 @@ class BackgroundTrafficRunner:
         Set ``is_scripted`` if a user's script will stop the workload, so that ``stop_and_do_final_reads``
         leaves it alone.
         """
+        if spec.timeout is None and (distance_s := request_allowance_s(self._testbed.topology)):
+            spec = structs.replace(spec, timeout=Seconds(round(spec.timeout_s + distance_s, 3)))
         if not spec.model:
             self._sending[number], self.rates[number] = spec, RequestRate()
             self._senders[number] = RequestSender(spec, self._testbed, self._docker, self._tasks)

@@ -31,6 +31,7 @@ class PacketLog:
     def __init__(self, now: Callable[[], float]) -> None:
         self._now = now
         self._last: deque[tuple[float, str, ObservedFrameHop]] = deque(maxlen=KEPT)
+        self.flight_s = FLIGHT_S
         self._is_live = False
         self._gap_at = -math.inf
 
@@ -55,7 +56,7 @@ class PacketLog:
         steps, now = sorted(self._last, key=lambda entry: entry[0]), self._now()
         shown = []
         for number, (at, node, hop) in enumerate(steps[-SHOWN:], start=max(0, len(steps) - SHOWN)):
-            is_due = hop.forwarding_stage == "encapsulate" and self._gap_at < at < now - FLIGHT_S
+            is_due = hop.forwarding_stage == "encapsulate" and self._gap_at < at < now - self.flight_s
             lost = is_due and not _was_frame_received(steps, number)
             shown.append(Line(at=at, who=node, what=describe_hop(hop, is_lost=lost)))
         notes = [GAP] if shown and shown[0].at <= self._gap_at else []
