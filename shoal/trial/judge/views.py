@@ -77,9 +77,15 @@ def _shows_trouble(run: UserTestsResult, usual: UsualCalls) -> bool:
 
     Missing calls alone do not, because tests that end early for a reason of their view also leave calls out.
     """
-    if not all(map(usual.is_usual_answer, run.requests)):
+    if not all(map(usual.is_usual_answer, run.requests)) or _has_answered_too_late(run):
         return True
     in_background = [call for call in run.calls if usual.is_background_work(call)]
     is_work_missing = not usual.background <= set(map(usual.key_of, in_background))
     has_work_failed = any(call.fault or usual.is_in_trouble(call) for call in in_background)
     return (is_work_missing or has_work_failed) and usual.has_usual_answers(run)
+
+
+def _has_answered_too_late(run: UserTestsResult) -> bool:
+    """Return whether a fault has held up a request until after the end of the tests."""
+    held_up = (request for call in run.calls if call.fault for request in run.requests_around(call))
+    return any(request.ended is not None and request.ended > run.ended for request in held_up)

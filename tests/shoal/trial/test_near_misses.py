@@ -268,3 +268,14 @@ def test_a_failure_without_trouble_counts_in_a_view_only_after_known_wrong_data(
 def test_a_pass_counts_in_a_view_even_if_every_failure_would_fail_the_run():
     case = case_of(runs=[PASSED], fail_on="fails")
     assert counts_in_view(judge_experiment(case), case)
+
+
+@pytest.mark.parametrize(
+    ("fault", "answered", "counts"), [("f", 150, True), ("f", 99, False), ("", 150, False)]
+)
+def test_a_failure_counts_in_a_view_if_a_fault_held_a_request_past_the_end_of_the_tests(
+    fault, answered, counts
+):
+    held = call(">web", "GET /notes", 90, answered), call("web>db", "LRANGE", 91, answered - 1, fault=fault)
+    case = case_of(runs=[run_of(REQUEST, call("web>db", "RPUSH", 1, 2), *held, problem="exit code 1")])
+    assert counts_in_view(judge_experiment(case), case) == counts
