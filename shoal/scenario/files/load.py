@@ -106,7 +106,9 @@ def read_file(
     scenario = scenario_from_parsed_yaml(value, positions, str(path), path.parent)
     for traffic in scenario.traffic:
         mask_password(traffic.system, traffic.password)
-    known_secrets.add_public_names([*scenario.containers, *scenario.services, *scenario.networks])
+    known_secrets.add_public_names(
+        [*scenario.containers, *scenario.services, *scenario.networks, *scenario.sites]
+    )
     if not quiet:
         announce_settings(str(path), scenario.settings)
     return scenario, positions
