@@ -96,10 +96,10 @@ class Topology(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
 
     def problem_of_host(self, host: str, lease_s: float) -> str:
         """Say why a host with this lease cannot run in this topology; "" if it can."""
-        if not (site := self.site_of(host)):
+        if not self.site_of(host):
             return f"{host} lies in no site; add it to one"
         # A node renews its lease a third of its duration after the last answer.
-        if lease_s < (least_s := 2 * self.round_trip_s(site, self.store_site)):
+        if lease_s < (least_s := 2 * self.round_trip_to_store_s(host)):
             return f"{host} needs a lease of at least {least_s:g} s, twice its round trip to etcd"
         return ""
 
@@ -112,3 +112,7 @@ class Topology(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
         if site == other:
             return 0.0
         return self.link_between(site, other).delay_s + self.link_between(other, site).delay_s
+
+    def round_trip_to_store_s(self, host: str) -> float:
+        """Return the mean round trip between a host and etcd."""
+        return self.round_trip_s(self.site_of(host), self.store_site)

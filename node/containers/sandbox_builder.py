@@ -13,6 +13,7 @@ the container's program in the sandbox.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import random
 from collections.abc import Callable, Sequence
@@ -88,6 +89,9 @@ class SandboxBuilder:
                 raise Failed(f"failed to set up container networking: {error}") from None
         except Exception:  # even after a bug, leave nothing behind
             await self.tear_down_sandbox(running)
+            raise
+        except asyncio.CancelledError:  # the node stops while it waits for the store
+            running.close()
             raise
         return running
 

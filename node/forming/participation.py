@@ -35,6 +35,8 @@ from .join_listener import JoinListener
 
 TIMEOUT_S = 1.5
 """How long a node that enters a swarm waits for the store before it continues without."""
+ROUND_TRIPS_TO_ENTER = 20
+"""It waits for so many more round trips to a store in another site, some of them for conflicts."""
 
 
 @dataclass(slots=True)
@@ -58,6 +60,7 @@ class SwarmBackgroundWorkRunner:
     """Called with (task name, exception) when a task crashes."""
     idle_pause: Callable[[], Awaitable[None]]
     """Waits before each round of probes, if the node saves CPU time."""
+    store_round_trip_s: float = 0.0
     _following: TaskScope | None = None
     _tasks: TaskScope | None = None
 
@@ -79,14 +82,15 @@ class SwarmBackgroundWorkRunner:
         tasks.start_with_restarts(
             partial(self.balancers.follow_swarm_changes, clock, self.telemetry), "balancers", clock
         )
+        timeout_s = TIMEOUT_S + ROUND_TRIPS_TO_ENTER * self.store_round_trip_s
         try:
-            async with timeouts.timeout(TIMEOUT_S):
+            async with timeouts.timeout(timeout_s):
                 await cache.wait_until(lambda view: view.revision > 0)
                 await membership.register_as_member(lease_s)
                 await cache.wait_until(lambda view: name in view.members)
                 await self.balancers.attempted.wait()  # before any container, so ingress-sbox is first
         except (TimeoutError, StoreError) as error:
-            reason = str(error) or f"the store did not answer within {TIMEOUT_S:g} s"
+            reason = str(error) or f"the store did not answer within {timeout_s:g} s"
             self.telemetry.emit("swarm.away", node=name, reason=reason)
         tasks.start(self.join_listener.listen_while_manager(tasks), "join listener")
         self.services.start(tasks)

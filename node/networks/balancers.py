@@ -159,8 +159,10 @@ class BalancerSandboxManager:
     async def _disconnect_balancer_sandbox(self, identity: str) -> None:
         self._services.stop_balancing(identity)
         running = self.running.pop(identity)
-        await self._endpoints.disconnect_all(running)
-        running.close()
+        try:
+            await self._endpoints.disconnect_all(running)
+        finally:  # the node may stop while it waits for the store
+            running.close()
 
     def _networks_needing_balancer(self) -> dict[str, NetworkRecord]:
         """Return the networks in which this node needs a load balancer, by id.

@@ -34,6 +34,8 @@ class TaskRunner:
         """
         await self._restored.wait()
         await self._swarm.wait_until(lambda view: view.revision > 0)
+        if self._tasks.is_closed:
+            return
         tasks = self._swarm.view.services.tasks_on_node(self._membership.me.id)
         for task in list(tasks.values()):
             self._start_or_update_controller(task)
@@ -59,6 +61,8 @@ class TaskRunner:
             return controller.on_task_changed(task)
         if is_awaiting_scheduling(task):
             return None  # preassigned by a global service, but not yet confirmed by the scheduler
+        if self._tasks.is_closed:
+            return None  # the node shuts down, and watches the store until its containers have stopped
         status = self._swarm.view.services.task_status(task)
         self._controllers[task.id] = controller = TaskController(task, status, self._context)
         self._tasks.start(self._run_controller(task.id, controller), f"task {task.service_name}.{task.id}")

@@ -11,6 +11,7 @@ from shoal.machine import timeouts
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, TimedOut
 from shoal.node.interfaces import NodeUnreachable
+from shoal.node.model.delays import DelayTotals
 
 
 def connect(host: Host) -> NodeClient:
@@ -30,3 +31,11 @@ async def wait_until_node_answers(node: str, client: NodeClient) -> None:
             await asyncio.sleep(POLL_S)
         else:
             return
+
+
+async def read_delays(client: NodeClient | None) -> DelayTotals | None:
+    """Return a node's sums over delayed packets; None if it is down, or does not answer."""
+    try:
+        return None if client is None else (await client.fetch_status()).delays
+    except (NodeUnreachable, NodeError):
+        return None

@@ -12,7 +12,6 @@ import sys
 import time
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from functools import partial
 from types import TracebackType
 from typing import TypeVar
@@ -27,7 +26,7 @@ from shoal.cluster.testbed.crash_logs import NodeCrashLogScanner
 from shoal.cluster.testbed.disks import LiveDiskFaultInjector
 from shoal.cluster.testbed.injected_faults import NodeFaultTracker
 from shoal.cluster.testbed.interrupts import await_uninterrupted
-from shoal.cluster.testbed.node_clients import connect, wait_until_node_answers
+from shoal.cluster.testbed.node_clients import connect, read_delays, wait_until_node_answers
 from shoal.cluster.testbed.output_follower import LiveOutputCollector
 from shoal.cluster.testbed.packet_observers import ClusterPacketMonitor, follow_calls_without_log
 from shoal.cluster.testbed.snapshots import ClusterStateReader
@@ -277,9 +276,7 @@ class LiveTestbed:
             return ()
 
     async def read_delays(self, node: str) -> DelayTotals | None:
-        with suppress(KeyError, NodeUnreachable, NodeError):
-            return (await dict(self.reachable_node_clients())[node].fetch_status()).delays
-        return None
+        return await read_delays(dict(self.reachable_node_clients()).get(node))
 
     async def inject_disk_fault(self, node: str, step: model.DiskStep) -> Callable[[], int]:
         return await self._disks.inject_fault(node, step)

@@ -136,7 +136,7 @@ def test_a_script_names_a_mistake():
         ({"on": ["us"], "peers": ["eu"]}, ["node-4"]),
         ({"on": ["asia"]}, ["node-5"]),
         ({"on": ["eu"]}, ["node-4", "node-5"]),
-        ({"groups": [["eu"], ["us"]], "one_way": True}, ["node-4"]),
+        ({"groups": [["us"], ["eu"]], "one_way": True}, ["node-4"]),
         ({"groups": [["node-3"], ["eu"]]}, ["node-3"]),
         ({"groups": [["us"], ["asia"]]}, []),
         ({"groups": [["eu"], ["us"]], "planes": ["data"]}, []),
@@ -189,12 +189,24 @@ timeline: [{{at: 0s, do: expect, from: in-eu, to: in-us, throughput: 500000}}]""
     assert play(parse(text), 0).result.failures == ()
 
 
-@pytest.mark.parametrize("seed", sampled(range(12), "1"))
+@pytest.mark.parametrize("seed", sampled(range(20), "5"))
 def test_the_swarm_survives_random_faults_across_far_sites(seed):
     text = f"""{THREE}etcd_site: {("asia", "eu", "us")[seed % 3]}
 services: {{web: {{image: nginx, replicas: 4, network: app}}}}
 chaos: [{{nodes: [eu, us, asia], do: [kill, pause, partition, restart], until: 20s}}]"""
-    assert play(parse(text), seed).result.verdict.findings == ()
+    result = play(parse(text), seed).result
+    assert result.verdict.findings == ()
+    assert [line.what for line in result.story if line.at < 0 and "swarm.away" in line.what] == []
+
+
+def test_a_far_host_joins_a_swarm():
+    with shoal.simulated(sites={"eu": 1, "asia": 1}, links=FAR, etcd_site="asia", formed=False) as swarm:
+        swarm.request("node-1", "POST", "/swarm/init", {"ListenAddr": "0.0.0.0:2377"})
+        token = swarm.request("node-1", "GET", "/swarm")["JoinTokens"]["Manager"]
+        join = {"ListenAddr": "0.0.0.0:2377", "RemoteAddrs": ["192.168.65.2:2377"], "JoinToken": token}
+        swarm.request("node-2", "POST", "/swarm/join", join)
+        nodes = swarm.request("node-2", "GET", "/nodes")
+        assert sorted(node["Spec"]["Labels"]["site"] for node in nodes) == ["asia", "eu"]
 
 
 @pytest.mark.slow
