@@ -96,6 +96,9 @@ SEEN = {
         "NXDOMAIN",
         "the name is gone",
         "1 packets received",
+        "200 ms",
+        "3 packets received",
+        "PASSED: What a write to etcd costs",
     ),
     "docs/guides/take-or-teach-a-course.md": (
         "# Lab 9: Unique ids",
