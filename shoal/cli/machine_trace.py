@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import click
 
+from shoal.advice.suggestions import suggested_command
 from shoal.cli.packet_trace import CONNECT_S, PacketPath, capture_during, path_of_probe, split_destination
 from shoal.cluster.capture.hops import Role
 from shoal.cluster.capture.probe import Probe
@@ -60,9 +61,8 @@ async def _find_host(cluster: Cluster, target: tuple[str, int]) -> NodeEntry:
             ports = (await client.fetch_status()).open_ports
         if any((port.protocol, port.address, port.number) == ("tcp", *target) for port in ports):
             return entry
-    raise ClusterError(
-        f"no host has opened {target[0]}:{target[1]} for TCP: `shoal status` lists the open ports"
-    )
+    status = suggested_command("status", cluster.name)
+    raise ClusterError(f'no host has opened {target[0]}:{target[1]} for TCP: "{status}" lists the open ports')
 
 
 def _connect(target: tuple[str, int], wait_s: float) -> None:

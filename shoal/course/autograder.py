@@ -49,6 +49,8 @@ def write_autograder(file: LabFile, options: Sequence[str], path: Path) -> None:
     }
     if file.rules:
         texts[f"lab/{file.name}/{RULES}"] = file.rules
+    if file.table_path:
+        texts[os.path.normpath(f"lab/{file.name}/{file.table_path}")] = file.table
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as archive:
         for name, text in texts.items():
             member = zipfile.ZipInfo(name)

@@ -55,8 +55,9 @@ class LabFile:
     text: str
     rules: str = ""
     """The text of its rules.py, if it has one."""
-    round_trips: str = ""
-    """The text of its cluster's table of round trips, if it has one."""
+    table_path: str = ""
+    table: str = ""
+    """The text of its cluster's table of round trips, if it has one. ``table_path`` is within its folder."""
 
     def placeholder_values(self, seed: int) -> dict[str, str]:
         """Return a seed's random value for each placeholder in the `vary` section of lab.yaml.
@@ -116,24 +117,26 @@ def load(folder: Path) -> LabFile:
     """Read the lab in a folder. Raises LabError, OSError."""
     rules = read_text(folder / RULES) if (folder / RULES).exists() else ""
     text = read_text(folder / FILE)
-    return LabFile(folder.name, text, rules, _read_round_trips(folder, text))
+    return LabFile(folder.name, text, rules, *_read_round_trips(folder, text))
 
 
-def _read_round_trips(folder: Path, text: str) -> str:
-    """Return the text of the table that a lab's cluster names, or "". Raises LabError."""
+def _read_round_trips(folder: Path, text: str) -> tuple[str, str]:
+    """Return the path and the text of the table that a lab's cluster names, if any. Raises LabError."""
     try:
         value, _ = parse_yaml(text, FILE) if "round_trips" in text else (None, None)
     except ScenarioError:
-        return ""  # parsing the lab reports it
+        return "", ""  # parsing the lab reports it
     match value:
         case {"cluster": {"round_trips": str(name)}} if name:
-            if not (folder / name).resolve().is_relative_to(folder.resolve()):
-                raise LabError(f"{folder.name}: put the table {name} into the lab's folder")
+            if Path(name).is_absolute() or not (folder / name).resolve().is_relative_to(folder.resolve()):
+                raise LabError(
+                    f"{folder.name}: put the table {name} into the lab's folder, and name it from there"
+                )
             try:
-                return read_table_in(folder, name)
+                return name, read_table_in(folder, name)
             except TableError as error:
                 raise LabError(f"{folder.name}: {error}") from None
-    return ""
+    return "", ""
 
 
 def read_text(path: Path) -> str:
@@ -161,7 +164,7 @@ def _parse_lab(file: LabFile, seed: int) -> Lab:
             try:
                 if lab.cluster is not None:
                     has_nodes = "nodes" in tailored["cluster"]
-                    cluster = complete_sites(lab.cluster, lambda _: file.round_trips, has_nodes=has_nodes)
+                    cluster = complete_sites(lab.cluster, lambda _: file.table, has_nodes=has_nodes)
                     lab = replace(lab, cluster=cluster)
             except InvalidSites as error:
                 raise_first_problem([(("cluster", *error.key), str(error))], name, positions)

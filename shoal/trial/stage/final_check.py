@@ -43,7 +43,9 @@ async def checked_stage(
 
 
 async def _check(stage: Stage, recorder: ResultRecorder, repeat: Repeat | None) -> None:
-    for outcome in (await stage.run.check_and_build_result()).checks:
+    checks = (await stage.run.check_and_build_result()).checks
+    recorder.add_notes(*stage.run.lateness.notes)
+    for outcome in checks:
         if outcome.check == ASSERTIONS_HOLD and outcome.state == "violated":
             service = stage.run.docker.containers[outcome.subject].service
             finding = new_finding("crash", service, outcome.detail, place=["assertion"])

@@ -2,10 +2,12 @@
 
 import asyncio
 import re
+import zipfile
 
 import pytest
 
 import shoal
+from shoal.course.autograder import write_autograder
 from shoal.course.grading import GradingJob, grade
 from shoal.course.load import load as load_lab
 from shoal.scenario.files.load import ScenarioError, load, parse
@@ -249,4 +251,8 @@ def test_a_lab_has_sites_and_cuts_them(tmp_path):
               - {do: pause, node: us, for: 1s}
     """)
     script = b"docker run -d --name near --network app alpine sleep 999; sleep 1"
-    assert grade(GradingJob(load_lab(tmp_path), "ada", (0,), {"answer.sh": script})).passed
+    write_autograder(load_lab(tmp_path), [], tmp_path / "autograder.zip")
+    with zipfile.ZipFile(tmp_path / "autograder.zip") as archive:
+        archive.extractall(tmp_path, [name for name in archive.namelist() if name.startswith("lab/")])
+    bundled = load_lab(tmp_path / "lab" / tmp_path.name)
+    assert grade(GradingJob(bundled, "ada", (0,), {"answer.sh": script})).passed
