@@ -75,6 +75,11 @@ SEEN = {
         "old again",
         "node-1  web",
     ),
+    "docs/reference/cluster/sites.md": (
+        "Sites: eu (node-1, node-2)",
+        "converged",
+        "Cut between asia and eu,us",
+    ),
     "docs/reference/course/labs.md": ("# Lab 1: Pieces", "Pieces: 0 of 4 points", "The facts are in"),
     f"{TEACHING}#submissions {TEACHING}#gradescope {TEACHING}#write-a-lab": (
         "0 of 1 submissions have all 4 points",

@@ -1,8 +1,10 @@
 """Sites and links in scenarios, scripts, tests and labs, and the faults that name sites."""
 
 import asyncio
+import doctest
 import re
 import zipfile
+from pathlib import Path
 
 import pytest
 
@@ -120,6 +122,11 @@ def test_links_outlast_a_heal_and_a_restart(swarm):
     swarm.sleep(3)
     times = [round_trip_ms(probe, f"in-{site}") for site in swarm.sites]
     assert times == pytest.approx([0, 80, 200], abs=2)
+
+
+def test_the_example_in_the_page():
+    page = Path(__file__).parents[3] / "docs/reference/cluster/sites.md"
+    assert doctest.testfile(str(page), module_relative=False) == (0, 2)
 
 
 def test_a_script_names_a_mistake():
