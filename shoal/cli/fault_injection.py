@@ -204,7 +204,7 @@ def inject_and_print_fault(
     cluster = require_running_cluster(name)
     entries = running_nodes(cluster)
     step, spared = expand_compose_service_names(step, entries)
-    description, step = describe_step(step), aim_at_site_members(cluster, step)
+    as_written, step = step, aim_at_site_members(cluster, step)
     node_injections = _plan_injections(cluster, entries, step)
     outsiders = describe_outsiders(node_groups_of(step), cluster.topology)
     # Clock skew still affects the host, even though its real programs keep the right time.
@@ -212,6 +212,7 @@ def inject_and_print_fault(
         entries, node_injections, may_miss=isinstance(step, ClockSkewStep)
     )
     warnings = [*unreached, *spared, *warnings_about_fault(entries, step, node_injections)]
+    description = describe_step(as_written)
     if as_json:
         nodes = [node for node, _ in node_injections]
         print_json({"id": identity, "nodes": nodes, "what": description, "warnings": warnings})
