@@ -6,10 +6,10 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple, TypeAlias, TypeVar
 
+from shoal.cluster.calls.entries import Call, Link
 from shoal.judge.verdict import Line
 from shoal.scenario.automatic.comeback import ComebackCheck
 from shoal.trial.evidence.breakage import Symptoms
-from shoal.trial.evidence.calls import Call, Link
 from shoal.trial.evidence.expected_writes import Faults
 from shoal.trial.evidence.jobs import Mark
 from shoal.trial.evidence.lost_writes import Aftermath

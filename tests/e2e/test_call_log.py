@@ -7,6 +7,8 @@ import socket
 
 import pytest
 
+from shoal.cluster.calls.call_log import CallLog
+from shoal.cluster.calls.follower import CallFollower
 from shoal.cluster.testbed.play import temporary_cluster
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.docker.client import DockerClient
@@ -14,8 +16,6 @@ from shoal.scenario.docker.set_up import set_up
 from shoal.scenario.files.load import parse
 from shoal.scenario.schema.call_fault_steps import AnswerStep, HoldReplyStep, LoseReplyStep, LoseRequestStep
 from shoal.scenario.schema.injections import fault_injection_requests
-from shoal.trial.evidence.call_log import CallLog
-from shoal.trial.live.call_follower import CallFollower
 from tests.support.session import need_command
 
 PROGRAM = """

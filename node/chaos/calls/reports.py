@@ -1,4 +1,4 @@
-"""Defines what a node reports about connections. shoal/trial/evidence/call_log.py makes a log of it."""
+"""Defines what a node reports about connections. shoal/cluster/calls/call_log.py makes a log of it."""
 
 from __future__ import annotations
 

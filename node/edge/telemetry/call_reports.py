@@ -1,6 +1,6 @@
 """Sends a node's reports about calls to the processes that want them, as one JSON list a line.
 
-Such a follower (shoal/trial/live/call_follower.py) listens at a Unix socket in the node's folder
+Such a follower (shoal/cluster/calls/follower.py) listens at a Unix socket in the node's folder
 call-followers. The node connects to it, and not the other way round, so that a restarted node follows calls
 before any container runs.
 """

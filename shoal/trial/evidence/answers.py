@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 
-from shoal.trial.evidence.calls import SIZE_BYTES, Call, Link, link_of
+from shoal.cluster.calls.entries import SIZE_BYTES, Call, Link, link_of
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.usual import UsualCalls
 

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TypeAlias
 
-from shoal.trial.evidence.calls import Call, Link, is_work, link_of
+from shoal.cluster.calls.entries import Call, Link, is_work, link_of
 from shoal.trial.evidence.jobs import Mark, Message
 from shoal.trial.evidence.sites import LONG_POLL_S, CallSite
 from shoal.trial.evidence.tree import CallTree

@@ -8,9 +8,9 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TypeAlias
 
+from shoal.cluster.calls.entries import Call, Link
 from shoal.scenario.schema import model
 from shoal.trial.evidence.background import find_fetches
-from shoal.trial.evidence.calls import Call, Link
 from shoal.trial.evidence.expected_writes import WriteCounter
 from shoal.trial.evidence.jobs import Mark, Message
 from shoal.trial.evidence.sites import CallSite

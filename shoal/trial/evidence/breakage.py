@@ -7,7 +7,7 @@ import math
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
-from shoal.trial.evidence.calls import ANSWERED, Call, Connection, Link, is_work, link_of
+from shoal.cluster.calls.entries import ANSWERED, Call, Connection, Link, is_work, link_of
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.evidence.usual import UsualCalls
 

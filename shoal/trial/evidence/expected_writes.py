@@ -9,9 +9,9 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from shoal.cluster.calls.entries import Call, Link, has_size_like, is_same_statement, is_work, link_of
 from shoal.node.calls.kinds import matches_kind
 from shoal.trial.evidence.answers import last_attempts
-from shoal.trial.evidence.calls import Call, Link, has_size_like, is_same_statement, is_work, link_of
 from shoal.trial.evidence.retries import Retry
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite

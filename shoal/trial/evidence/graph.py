@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 
+from shoal.cluster.calls.entries import Call, Connection, Link, is_work, link_of, verb_of
 from shoal.node.model.call_protocols import CallProtocol
-from shoal.trial.evidence.calls import Call, Connection, Link, is_work, link_of, verb_of
 from shoal.trial.evidence.tree import CallTree
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.result import TESTS, CallGraphEdge

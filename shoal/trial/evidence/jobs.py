@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from shoal.trial.evidence.calls import Call
+from shoal.cluster.calls.entries import Call
 
 
 class Mark(NamedTuple):

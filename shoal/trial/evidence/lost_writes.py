@@ -7,8 +7,7 @@ from bisect import bisect_left
 from dataclasses import dataclass
 from functools import cached_property
 
-from shoal.trial.evidence.baseline import FaultFreeBaseline
-from shoal.trial.evidence.calls import (
+from shoal.cluster.calls.entries import (
     Call,
     encloses,
     has_size_like,
@@ -18,6 +17,7 @@ from shoal.trial.evidence.calls import (
     served_until,
     verb_and_table,
 )
+from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.evidence.retries import find_retry
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.evidence.sites import CallSite

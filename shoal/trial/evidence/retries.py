@@ -5,8 +5,8 @@ from __future__ import annotations
 import itertools
 from typing import NamedTuple
 
+from shoal.cluster.calls.entries import Call, has_size_like, is_work, link_of, verb_of
 from shoal.node.calls.kinds import matches_kind
-from shoal.trial.evidence.calls import Call, has_size_like, is_work, link_of, verb_of
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.evidence.tree import CallTree

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
-from shoal.trial.evidence.calls import Call, encloses
+from shoal.cluster.calls.entries import Call, encloses
 from shoal.trial.evidence.tree import CallTree
 
 

@@ -8,11 +8,11 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from shoal.cluster.calls.entries import SIZE_SHARE, Call, Link, has_size_like, is_work, link_of, verb_of
 from shoal.node.calls.kinds import KindCounter, matches_kind
 from shoal.node.calls.protocols import traits_of
 from shoal.node.calls.traits import ProtocolTraits
 from shoal.node.model.call_protocols import CallProtocol
-from shoal.trial.evidence.calls import SIZE_SHARE, Call, Link, has_size_like, is_work, link_of, verb_of
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.tree import CallTree
 

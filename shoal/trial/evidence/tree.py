@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Sequence
 
-from shoal.trial.evidence.calls import ANSWERED, Call, encloses, is_work, served_until
+from shoal.cluster.calls.entries import ANSWERED, Call, encloses, is_work, served_until
 
 SEND_DELAY_S = 0.1
 """A driver that buffers its messages sends them this soon after their request has been answered."""

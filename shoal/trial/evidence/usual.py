@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
-from shoal.trial.evidence.calls import ANSWERED, Call, Link, is_troubled, is_work, link_of
+from shoal.cluster.calls.entries import ANSWERED, Call, Link, is_troubled, is_work, link_of
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite, find_sites
 from shoal.trial.evidence.tree import CallTree

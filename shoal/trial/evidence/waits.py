@@ -6,7 +6,7 @@ import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from shoal.trial.evidence.calls import Call, Connection, is_work, served_until
+from shoal.cluster.calls.entries import Call, Connection, is_work, served_until
 from shoal.trial.evidence.retries import repetitions_of
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite

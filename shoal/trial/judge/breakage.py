@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from shoal.cluster.calls.entries import Link
 from shoal.trial.evidence.breakage import failure_signature
-from shoal.trial.evidence.calls import Link
 from shoal.trial.evidence.runs import UserTestsResult, describe_failure
 from shoal.trial.findings import NotTested, TryFinding
 from shoal.trial.judge.conclusions import Case, Conclusion, Confirmed, Remark, RowFields, Undecided

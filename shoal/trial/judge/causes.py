@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 
+from shoal.cluster.calls.entries import Call, is_work
 from shoal.trial.evidence.answers import declined_requests, has_slow_request
-from shoal.trial.evidence.calls import Call, is_work
 from shoal.trial.evidence.lost_writes import was_taken_for_success
 from shoal.trial.evidence.runs import describe_failure
 from shoal.trial.findings import TryFinding

@@ -6,8 +6,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
+from shoal.cluster.calls.entries import is_work
 from shoal.trial.evidence.baseline import FaultFreeBaseline
-from shoal.trial.evidence.calls import is_work
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.evidence.usual import UsualCalls

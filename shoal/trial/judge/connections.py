@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from shoal.cluster.calls.entries import Link
 from shoal.node.calls.protocols import traits_of
 from shoal.node.calls.traits import ProtocolTraits
 from shoal.node.model.call_protocols import CallProtocol
-from shoal.trial.evidence.calls import Link
 from shoal.trial.evidence.lost_writes import request_reported_as_done
 from shoal.trial.evidence.runs import UserTestsResult, describe_failure
 from shoal.trial.evidence.sites import CallSite

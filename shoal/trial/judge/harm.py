@@ -11,9 +11,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
+from shoal.cluster.calls.entries import Call, is_work
 from shoal.trial import records
 from shoal.trial.evidence.answers import declined_requests, has_met_error, has_slow_request
-from shoal.trial.evidence.calls import Call, is_work
 from shoal.trial.evidence.expected_writes import ExpectedWrite
 from shoal.trial.evidence.retries import Retry, find_retry, has_definite_answer
 from shoal.trial.evidence.runs import UserTestsResult

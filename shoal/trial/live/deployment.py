@@ -12,6 +12,8 @@ from functools import partial
 
 from msgspec.structs import replace
 
+from shoal.cluster.calls.call_log import CallLog
+from shoal.cluster.calls.follower import CallFollower
 from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, ComposeProjectRunner
 from shoal.cluster.testbed.temporary import IDLE_PAUSE_S
 from shoal.cluster.testbed.testbed import LiveTestbed
@@ -22,8 +24,6 @@ from shoal.scenario.play.run import Run
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.worlds.testbed import StepFailed, Unsupported
-from shoal.trial.evidence.call_log import CallLog
-from shoal.trial.live.call_follower import CallFollower
 from shoal.trial.live.tests_service import start_with_tests_service
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.layout import published_ports, services_by_container

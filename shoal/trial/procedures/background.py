@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
+from shoal.cluster.calls.entries import Call, Link, is_work, link_of
 from shoal.node.chaos.impairments.calls import COUNT_MAX
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep
 from shoal.trial.evidence.answers import has_met_error
 from shoal.trial.evidence.background import find_periods
-from shoal.trial.evidence.calls import Call, Link, is_work, link_of
 from shoal.trial.judge.causes import REDELIVERY_OUTAGES
 from shoal.trial.procedures.recovery import recover
 from shoal.trial.procedures.trial import HANG_S, JOB_POLL_S, RUNS_MAX, NotMade, Trial, in_background

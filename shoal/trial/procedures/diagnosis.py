@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 
+from shoal.cluster.calls.entries import Link, link_of
 from shoal.trial.evidence.breakage import (
     consecutive_passes_needed,
     failure_signature,
@@ -12,7 +13,6 @@ from shoal.trial.evidence.breakage import (
     may_have_left_data,
     rank_suspects,
 )
-from shoal.trial.evidence.calls import Link, link_of
 from shoal.trial.evidence.new_lines import unusual_log_lines
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.judge.breakage import (

@@ -6,10 +6,10 @@ from collections import Counter
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
 
+from shoal.cluster.calls.entries import ANSWERED
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import LoseRequestStep
 from shoal.scenario.schema.values import Seconds
-from shoal.trial.evidence.calls import ANSWERED
 from shoal.trial.evidence.jobs import Mark, Message, count_marks, is_job_taken_again, job_marks
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite

@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Collection
 
+from shoal.cluster.calls.entries import Call, Link, link_of
 from shoal.trial.evidence.breakage import failure_signature
-from shoal.trial.evidence.calls import Call, Link, link_of
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.tree import CallTree
 from shoal.trial.findings import TryFinding

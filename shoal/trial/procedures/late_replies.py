@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from shoal.cluster.calls.entries import Call
 from shoal.scenario.schema.call_fault_steps import HoldReplyStep
-from shoal.trial.evidence.calls import Call
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.waits import (
     call_answered_without_its_reply,

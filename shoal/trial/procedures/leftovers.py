@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from shoal.cluster.calls.entries import link_of
 from shoal.node.calls.kinds import matches_kind
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep, LoseRequestStep
 from shoal.trial.evidence.breakage import failure_signature
-from shoal.trial.evidence.calls import link_of
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.plan.experiment import Method

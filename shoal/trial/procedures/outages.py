@@ -6,13 +6,13 @@ import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 
+from shoal.cluster.calls.entries import Link, link_of
 from shoal.node.chaos.faults import PORTS_MAX, Direction, IpProtocol
 from shoal.node.chaos.kinds import Flows, Mode
 from shoal.scenario.compose.deploy import restart_policy
 from shoal.scenario.schema import model
 from shoal.scenario.schema.fault_steps import DelayStep, PartitionStep
 from shoal.scenario.schema.values import Seconds
-from shoal.trial.evidence.calls import Link, link_of
 from shoal.trial.judge.programs import error_exits_of
 from shoal.trial.plan.choice import running_services
 from shoal.trial.plan.experiment import Experiment, Method

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
+from shoal.cluster.calls.entries import Connection, Link, link_of
 from shoal.node.chaos.faults import PORTS_MAX, IpProtocol
 from shoal.node.chaos.kinds import Flows
 from shoal.node.model.call_protocols import CallProtocol
@@ -11,7 +12,6 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import LoseRequestStep
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.values import Seconds
-from shoal.trial.evidence.calls import Connection, Link, link_of
 from shoal.trial.judge.connections import caller_with_stale_connection
 from shoal.trial.procedures.exits import services_that_exited
 from shoal.trial.procedures.recovery import recover, recover_from_call_fault

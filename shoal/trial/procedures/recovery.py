@@ -7,9 +7,9 @@ from collections.abc import Collection, Sequence
 from contextlib import nullcontext
 from functools import partial
 
+from shoal.cluster.calls.entries import link_of
 from shoal.node.containers.restart_policy import BACKOFF_MAX_S
 from shoal.trial.evidence.breakage import SERIES_S, has_worked_after, last_expiry, looks_like_open_breaker
-from shoal.trial.evidence.calls import link_of
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.plan.choice import running_services
 from shoal.trial.plan.experiment import Method

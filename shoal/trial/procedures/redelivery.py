@@ -11,11 +11,11 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 from functools import partial
 
+from shoal.cluster.calls.entries import ANSWERED, Call
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import DelayCallStep, LoseRequestStep
 from shoal.scenario.schema.values import Seconds
 from shoal.trial.evidence.breakage import last_expiry
-from shoal.trial.evidence.calls import ANSWERED, Call
 from shoal.trial.evidence.jobs import count_marks
 from shoal.trial.evidence.retries import Retry
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from shoal.cluster.calls.entries import Call
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import HoldReplyStep
 from shoal.scenario.schema.values import Seconds
-from shoal.trial.evidence.calls import Call
 from shoal.trial.evidence.tree import CallTree
 from shoal.trial.procedures.recovery import recover
 from shoal.trial.procedures.trial import HANG_S, NotMade, Trial, in_background

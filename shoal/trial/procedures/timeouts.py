@@ -8,13 +8,13 @@ from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from functools import partial
 
+from shoal.cluster.calls.entries import ANSWERED, Call, Connection, Link, link_of
 from shoal.node.chaos.faults import Direction, IpProtocol
 from shoal.node.chaos.kinds import Flows
 from shoal.node.model.call_protocols import CallProtocol
 from shoal.scenario.schema.call_fault_steps import HoldReplyStep, LoseRequestStep
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.trial.evidence.breakage import has_worked_after
-from shoal.trial.evidence.calls import ANSWERED, Call, Connection, Link, link_of
 from shoal.trial.evidence.retries import find_retry
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.evidence.tree import CallTree

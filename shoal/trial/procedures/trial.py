@@ -9,9 +9,9 @@ from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Any, TypeVar
 
+from shoal.cluster.calls.entries import Call, Link, has_size_like, link_of
 from shoal.scenario.schema import model
 from shoal.trial.evidence.baseline import FaultFreeBaseline
-from shoal.trial.evidence.calls import Call, Link, has_size_like, link_of
 from shoal.trial.evidence.jobs import Message, messages_of
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.evidence.sites import CallSite

@@ -11,10 +11,10 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Literal, Protocol
 
+from shoal.cluster.calls.entries import Connection, Link
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.trial.evidence.background import Periods
 from shoal.trial.evidence.baseline import FaultFreeBaseline
-from shoal.trial.evidence.calls import Connection, Link
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.judge.recorder import ResultRecorder

@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 from collections.abc import Awaitable, Callable, Sequence
 
+from shoal.cluster.calls.entries import Link, is_troubled
 from shoal.node.chaos.durations import span
 from shoal.scenario.results.output_excerpt import mask_numbers_and_ids
 from shoal.trial.evidence.background import links_with_sessions
 from shoal.trial.evidence.baseline import FaultFreeBaseline, Tests
-from shoal.trial.evidence.calls import Link, is_troubled
 from shoal.trial.evidence.graph import call_graph_edges, calls_at_start
 from shoal.trial.evidence.jobs import Message, job_marks, messages_of
 from shoal.trial.evidence.runs import UserTestsResult

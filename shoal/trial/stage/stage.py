@@ -14,6 +14,8 @@ from typing import Any, NamedTuple
 
 from msgspec import structs
 
+from shoal.cluster.calls.call_log import CallLog
+from shoal.cluster.calls.entries import is_work
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.chaos.faults import FAULT_S_MAX
 from shoal.scenario.compose.names import CLIENT
@@ -26,8 +28,6 @@ from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.targets import split_by_target
 from shoal.scenario.schema.values import Seconds
 from shoal.trial.evidence.baseline import Tests
-from shoal.trial.evidence.call_log import CallLog
-from shoal.trial.evidence.calls import is_work
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.records import OwnRestart

@@ -1,7 +1,7 @@
 """Builds logs of calls with a known meaning."""
 
+from shoal.cluster.calls.entries import Call, Connection
 from shoal.node.model.call_protocols import CallProtocol
-from shoal.trial.evidence.calls import Call, Connection
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.result import TESTS

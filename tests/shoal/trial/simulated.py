@@ -16,6 +16,7 @@ from unittest import mock
 
 from msgspec.structs import replace
 
+from shoal.cluster.calls.call_log import CallLog
 from shoal.node.programs.pausing import PausableCoroutine, PauseSwitch
 from shoal.node.programs.resolve import address_of
 from shoal.node.programs.table import PROGRAMS
@@ -31,7 +32,6 @@ from shoal.simulator import loop
 from shoal.simulator.testbed import open_simulation
 from shoal.simulator.world import Timing, WorldListener
 from shoal.trial import runner
-from shoal.trial.evidence.call_log import CallLog
 from shoal.trial.judge.ids import broad_id
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.choice import plan_experiments

@@ -2,11 +2,11 @@
 
 import pytest
 
+from shoal.cluster.calls import call_log
+from shoal.cluster.calls.call_log import CallLog
 from shoal.node.calls import events
 from shoal.node.chaos.calls import reports
 from shoal.node.model.call_protocols import CallProtocol
-from shoal.trial.evidence import call_log
-from shoal.trial.evidence.call_log import CallLog
 
 
 def opened(at=1, number=1, callers=("web-1",), callees=("db-1",), address=b"db"):

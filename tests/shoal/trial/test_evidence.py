@@ -7,10 +7,10 @@ from collections import Counter
 
 import pytest
 
+from shoal.cluster.calls.entries import Link
 from shoal.node.model.call_protocols import CallProtocol
 from shoal.trial.evidence import breakage, jobs, lost_writes, retries, waits
 from shoal.trial.evidence.baseline import FaultFreeBaseline
-from shoal.trial.evidence.calls import Link
 from shoal.trial.evidence.runs import FaultedRun
 from shoal.trial.evidence.usual import UsualCalls
 from tests.shoal.trial.logs import call, listing, run_of, usual_notes

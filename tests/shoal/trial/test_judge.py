@@ -5,6 +5,7 @@ from unittest import mock
 
 import pytest
 
+from shoal.cluster.calls.entries import Connection, Link
 from shoal.scenario.automatic.comeback import ComebackCheck, ContainerState
 from shoal.scenario.automatic.facts import Disturbance, Facts
 from shoal.scenario.automatic.programs import Program
@@ -13,7 +14,6 @@ from shoal.scenario.worlds.exits import ProgramExit
 from shoal.trial import records
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.evidence.breakage import find_symptoms
-from shoal.trial.evidence.calls import Connection, Link
 from shoal.trial.evidence.jobs import Mark
 from shoal.trial.evidence.lost_writes import Aftermath
 from shoal.trial.evidence.retries import Retry

@@ -5,6 +5,7 @@ from unittest import mock
 
 import pytest
 
+from shoal.cluster.calls.entries import Link
 from shoal.node.model.call_protocols import CallProtocol
 from shoal.scenario.automatic.comeback import ContainerState
 from shoal.scenario.results.result import Line
@@ -12,7 +13,6 @@ from shoal.trial import records
 from shoal.trial.evidence import new_lines, waits
 from shoal.trial.evidence.answers import has_met_error
 from shoal.trial.evidence.breakage import lifetime_of_blocking_key
-from shoal.trial.evidence.calls import Link
 from shoal.trial.evidence.expected_writes import Faults, WriteCounter
 from shoal.trial.evidence.jobs import messages_of
 from shoal.trial.evidence.lost_writes import Aftermath

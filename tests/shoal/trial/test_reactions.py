@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from shoal.cluster.calls.entries import Connection
 from shoal.judge.verdict import Line
 from shoal.node.model.call_protocols import CallProtocol
 from shoal.trial.evidence import breakage, lost_writes, retries, waits
 from shoal.trial.evidence.baseline import FaultFreeBaseline
-from shoal.trial.evidence.calls import Connection
 from shoal.trial.evidence.jobs import Mark, Message, job_marks, messages_of
 from shoal.trial.evidence.new_lines import unusual_log_lines
 from shoal.trial.evidence.runs import FaultedRun

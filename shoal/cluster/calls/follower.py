@@ -4,27 +4,49 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Iterable, Mapping
 from contextlib import ExitStack
 from functools import partial
+from typing import Protocol
 
 import msgspec
 
+from shoal.cluster.calls.call_log import CallLog
 from shoal.cluster.hosts.output import listen_for_call_reports
 from shoal.cluster.record import ClusterError
-from shoal.cluster.testbed.packet_observers import NodeClientProvider
 from shoal.decoding import prepared
 from shoal.node.chaos.calls.reports import Report
+from shoal.node.config import NodeConfig
+from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
-from shoal.trial.evidence.call_log import CallLog
 
 _decode = msgspec.json.Decoder(prepared(list[Report])).decode
+
+
+class _Configured(Protocol):
+    @property
+    def config(self) -> NodeConfig: ...
+
+
+class FollowedHosts(Protocol):
+    """The hosts whose calls are followed, such as those of a live testbed."""
+
+    @property
+    def hosts(self) -> Mapping[str, _Configured]:
+        """The host of each node."""
+
+    def seconds_since_scenario_start(self, monotonic: float) -> float:
+        """Convert time.monotonic() to the time of the log."""
+
+    def reachable_node_clients(self) -> Iterable[tuple[str, NodeClient]]:
+        """Return the name and gRPC client of each node that is neither killed nor frozen."""
 
 
 class _NodeReports(asyncio.Protocol):
     """Reads the reports of one node, from one of its starts to its end."""
 
-    def __init__(self, testbed: NodeClientProvider, log: CallLog | None, opened: ExitStack) -> None:
+    def __init__(self, testbed: FollowedHosts, log: CallLog | None, opened: ExitStack) -> None:
         self._testbed, self._log, self._opened = testbed, log, opened
         self._partial_line = b""
 
@@ -51,7 +73,7 @@ class _NodeReports(asyncio.Protocol):
 class CallFollower:
     """Logs the calls of all containers of a cluster on this machine, also after a node's restart."""
 
-    def __init__(self, testbed: NodeClientProvider, log: CallLog) -> None:
+    def __init__(self, testbed: FollowedHosts, log: CallLog) -> None:
         self._testbed, self._log = testbed, log
         self._opened = ExitStack()
 

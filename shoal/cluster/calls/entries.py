@@ -40,6 +40,8 @@ class Connection:
     """The called service; "" if no container has ever had the address."""
     caller_container: str = ""
     callee_container: str = ""
+    address: bytes = b""
+    """The called address, and ``port`` the called port."""
     port: int = 0
     caller_port: int = 0
     protocol: CallProtocol = CallProtocol.UNKNOWN

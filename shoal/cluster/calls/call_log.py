@@ -8,9 +8,9 @@ from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 from operator import attrgetter
 
+from shoal.cluster.calls.entries import Call, CallOutcome, Connection
 from shoal.node.calls import events
 from shoal.node.chaos.calls import reports
-from shoal.trial.evidence.calls import Call, CallOutcome, Connection
 
 CALLS_MAX = 200_000
 CONNECTIONS_MAX = 50_000
@@ -139,6 +139,7 @@ class CallLog:
             callee=self._services.get(callee, ""),
             caller_container=caller,
             callee_container=callee,
+            address=report.callee_end[0],
             port=report.callee_end[1],
             caller_port=report.caller_end[1],
             opened=at,
