@@ -74,6 +74,8 @@ from .interfaces import Channel
 from .internet.egress import set_up_internet_access
 from .internet.notices import NoInternetNotifier
 from .internet.uplink import LanUplink
+from .metering.meter import FlowMeter
+from .metering.names import FlowNamer
 from .model.container import ContainerRecord
 from .model.times import format_rfc3339
 from .networks import bootstrap
@@ -198,16 +200,20 @@ class Agent:
             partial(apply_stale_entry_faults, self.faults, deps.clock, Plane.TRACKING),
         )
         self.machine = HostNetworkHardware(config, self.switchboard, self.host, firewall, self.rng)
+        places = ContainerLocator(
+            config.name,
+            self.caches,
+            lambda container: self.instances.get_or_create(container).running_sandbox is not None,
+        )
+        namer = FlowNamer(places, self.swarm_cache, self.address_book, config.lan_address)
+        self.meter = FlowMeter(self.machine, namer, deps.clock, config.topology, self.site.list_traffic)
+        self.underlay.on_drop = counters.report_lost_in_transit
         self.container_faults = ContainerFaultInterceptor(
             self.switchboard,
             self.faults,
             deps.clock,
             self.clock.now,
-            ContainerLocator(
-                config.name,
-                self.caches,
-                lambda container: self.instances.get_or_create(container).running_sandbox is not None,
-            ),
+            places,
             NatSenderTracker(
                 self.host,
                 firewall,
@@ -440,7 +446,7 @@ class Agent:
             link_traffic=self.site.list_traffic,
         )
         self.overview = HostOverviewBuilder(
-            self.status, self.own, self.instances, self.host, self.sandboxes.failed_lookups
+            self.status, self.own, self.instances, self.host, self.sandboxes.failed_lookups, self.meter.read
         )
         self.captures = PacketCaptureManager(
             config, board, self.container_records, self.caches.values(), clock, clock.seconds_ahead
@@ -551,6 +557,7 @@ def _create_real_program_runtimes(agent: Agent) -> Sequence[Runtime]:
         deps.clock,
         deps.telemetry,
         changes,
+        agent.meter,
     )
     return (deps.new_runtime(agent.clock, agent.rng, agent.counters, host),)
 

@@ -90,6 +90,8 @@ class FaultyLanLink:
             if treatment.mode is None and self._held < HELD_MAX:
                 self._deliver(part, treatment, receiver)
                 continue
+            peer = REAL_MACHINE if is_client else ""
+            self._counters.report_lost_in_transit(part, peer, direction is Direction.OUTGOING)
             if direction is Direction.OUTGOING:  # a capture marks the frame that is being delivered
                 self._counters.record_drop(DropReason.UNDERLAY_FAULT, segment_count(part))
             else:

@@ -94,6 +94,7 @@ class FaultyUnderlay:
         self._data_port = DATA_PORT
         self._detour: Detour | None = None
         self.on_cut_notice: Callable[[str], None] = lambda source: None
+        self.on_drop: Callable[[bytes, str, bool], None] = lambda datagram, peer, is_outgoing: None
         self.without_faults = self._inner
 
     def lead_overlays_through(self, detour: Detour | None) -> None:
@@ -144,6 +145,8 @@ class FaultyUnderlay:
         self, flow: tuple[Channel, str, int], datagram: bytes, treatment: CombinedFaultEffect
     ) -> bool:
         channel, destination, flow_hash = flow
+        if treatment.mode is not None:
+            self.on_drop(datagram, self._names.node_at_underlay_address(destination), True)
         if treatment.mode is Mode.REJECT:
             if (answer := self.refusal(datagram)) is not None and self.held < HELD_MAX:
                 # Not at once: the switchboard is in the middle of sending.
@@ -216,6 +219,7 @@ class FaultyUnderlay:
                 if treatment.mode is not None:
                     network = self._names.network_name_for_vni(channel, int.from_bytes(part[4:7], "big"))
                     self._lost_arriving(channel, network, source, part, self._clock.now())
+                    self.on_drop(part, self._names.node_at_underlay_address(source), False)
                     if treatment.mode is Mode.REJECT and (answer := self.refusal(part)) is not None:
                         self._copied += self._inner.send(channel, source, 0, answer)
                     continue

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import Protocol
 
 from ..interfaces import Channel
 from ..model.status import DropCount
@@ -24,6 +25,16 @@ from .segment import Segment
 from .tunnels import Outer
 
 PLAIN: Outer = ("", 0, Channel.DATA, 0)
+
+
+class LossListener(Protocol):
+    """Learns which packets are dropped. Unlike an observer, it keeps all traffic on the fast path."""
+
+    def record_lost_frame(self, frame: bytes, count: int) -> None:
+        """Note a frame that is dropped within the node, and stands for ``count`` packets."""
+
+    def record_lost_in_transit(self, packet: bytes, peer: str = "", is_outgoing: bool = True) -> None:
+        """Note a datagram or a frame that a link drops, or that a fault drops to or from ``peer``."""
 
 
 @dataclass(slots=True)
@@ -58,6 +69,7 @@ class Counters:
     """Called with the reason and the segment when a reason is counted on a segment for the first time."""
     observers: FrameObserverRegistry = field(default_factory=FrameObserverRegistry, repr=False, compare=False)
     """The observers that see every hop of these frames."""
+    loss_listener: LossListener | None = field(default=None, repr=False, compare=False)
 
     def count_fast_path_frames(self, sent: int, sent_bytes: int, received: int) -> None:
         """Count frames that bypassed the switchboard on the kernel's fast path."""
@@ -87,9 +99,16 @@ class Counters:
         """Count a frame that the switchboard drops, and notify the observers."""
         name_of_segment = segment.name if segment is not None else ""
         self.count_segment_drops(name, name_of_segment, segment_count(frame))
+        if self.loss_listener is not None and name is not DropReason.UNDERLAY_REFUSED:  # a fault reports that
+            self.loss_listener.record_lost_frame(frame, segment_count(frame))
         if self.observers.emit is not None:
             point = ObservationPoint("drop", name_of_segment, port, *outer, name)
             self.observers.report_switchboard_drop(now, point, frame)
+
+    def report_lost_in_transit(self, packet: bytes, peer: str = "", is_outgoing: bool = True) -> None:
+        """Tell the loss listener of a drop that is counted elsewhere."""
+        if self.loss_listener is not None:
+            self.loss_listener.record_lost_in_transit(packet, peer, is_outgoing)
 
     def count_fault_drop(self) -> None:
         """Count a frame that was sent to another node, but dropped by a fault before it left this node."""

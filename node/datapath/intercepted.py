@@ -36,6 +36,8 @@ def drop_frame(board: Switchboard, port: Port, frame: bytes, now: float, *, is_o
     """Drop a frame that a container fault intercepted: count it, and report it to the packet observers."""
     point, reached = (port.sends, "transmit") if is_outgoing else (port.takes, "deliver")
     board.counters.count_segment_drops(DropReason.CONTAINER_FAULT, point.segment, segment_count(frame))
+    if board.counters.loss_listener is not None:
+        board.counters.loss_listener.record_lost_frame(frame, segment_count(frame))
     if board.observers.emit is not None:
         dropped = replace(point, stage="drop", drop=DropReason.CONTAINER_FAULT, reached=reached)
         board.observers.report_switchboard_drop(now, dropped, frame)

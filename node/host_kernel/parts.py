@@ -8,6 +8,7 @@ from ..chaos.fast_path_policy import FastPathPolicy
 from ..chaos.underlay import FaultyUnderlay
 from ..drivers.machine import HostNetworkHardware
 from ..interfaces import Clock, Telemetry
+from ..metering.meter import FlowMeter
 from ..real_machine.publisher import LanPortPublisher
 from .control import ControlPlaneCuts
 
@@ -25,3 +26,4 @@ class HostParts:
     telemetry: Telemetry
     ineffective_changes: list[str]
     """The sentences that the node's status shows."""
+    meter: FlowMeter

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 import msgspec
 
+from ..topology import Topology
+from .delays import DelayTotals
+from .flows import FlowCounts
+
 
 class ContainerOverview(msgspec.Struct, frozen=True, kw_only=True):
     """A container as the live page shows it."""
@@ -29,6 +33,16 @@ class NetworkOverview(msgspec.Struct, frozen=True, kw_only=True):
     is_encrypted: bool = False
 
 
+class PortOverview(msgspec.Struct, frozen=True, kw_only=True):
+    """A published port as the live page shows it."""
+
+    number: int
+    owner: str
+    """The service or the container behind it."""
+    target: int
+    """The port of that container."""
+
+
 class HostOverview(msgspec.Struct, frozen=True, kw_only=True):
     """An emulated host as the live page shows it: its swarm role, containers, networks and services.
 
@@ -50,6 +64,7 @@ class HostOverview(msgspec.Struct, frozen=True, kw_only=True):
     networks: dict[str, NetworkOverview] = {}
     services: dict[str, int | None] = {}
     """Service -> desired number of replicas; None if the service is not replicated."""
+    ports: tuple[PortOverview, ...] = ()
 
 
 class FailedLookup(msgspec.Struct, frozen=True, array_like=True):
@@ -73,3 +88,7 @@ class Overview(msgspec.Struct, frozen=True, kw_only=True):
     peers: tuple[str, ...] = ()
     """The other members to whose containers it sends."""
     failed_lookups: tuple[FailedLookup, ...] = ()
+    topology: Topology | None = None
+    recent_delays: DelayTotals = DelayTotals()
+    flows: FlowCounts | None = None
+    """None unless the reader has asked for them."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from ..containers.instances import ContainerInstanceRegistry
@@ -10,8 +11,9 @@ from ..dns.failures import FailedLookupLog
 from ..drivers.machine import LAN_INTERFACE
 from ..model.container import ContainerRecord
 from ..model.encryption import is_encrypted
+from ..model.flows import CountingRequest, FlowCounts
 from ..model.network import NetworkRecord, lan_address6
-from ..model.overview import ContainerOverview, HostOverview, NetworkOverview, Overview
+from ..model.overview import ContainerOverview, HostOverview, NetworkOverview, Overview, PortOverview
 from ..stack.sandbox import Sandbox
 from ..state.store_cache import StoreCache
 from ..swarm.address_book import LAN
@@ -29,8 +31,9 @@ class HostOverviewBuilder:
     instances: ContainerInstanceRegistry
     host: Sandbox
     failed_lookups: FailedLookupLog
+    read_flows: Callable[[CountingRequest], FlowCounts]
 
-    def read(self) -> Overview:
+    def read(self, counting: CountingRequest | None = None) -> Overview:
         """Return the node's current containers, networks, services and packet counts for the live page."""
         swarm, membership = self.status.swarm, self.status.membership
         sent = Counter({LAN: self.host.stack.interfaces[LAN_INTERFACE].sent.packets})
@@ -62,13 +65,36 @@ class HostOverviewBuilder:
             services={
                 name: mode.replicated.replicas if mode.replicated else None for name, mode in modes.items()
             },
+            ports=self._published_ports(),
         )
         drops = tuple((drop.segment, drop.name, drop.count) for drop in self.status.drop_counts())
         others = (name for name in swarm.view.members if name != self.status.config.name)
         peers = tuple(filter(membership.reachability.usable_member, others))
         return Overview(
-            host=host, sent=dict(sent), drops=drops, peers=peers, failed_lookups=self.failed_lookups.read()
+            host=host,
+            sent=dict(sent),
+            drops=drops,
+            peers=peers,
+            failed_lookups=self.failed_lookups.read(),
+            topology=self.status.config.topology,
+            recent_delays=self.status.recent_delays(),
+            flows=None if counting is None else self.read_flows(counting),
         )
+
+    def _published_ports(self) -> tuple[PortOverview, ...]:
+        ports = [
+            PortOverview(number=port.published_port, owner=service.spec.name, target=port.target_port)
+            for service in self.status.swarm.view.services.by_id.values()
+            for port in service.ports
+            if port.published_port
+        ]
+        for container in self.status.container_records.all_newest_first():
+            owner = _service_of(container) or container.name
+            ports += (
+                PortOverview(number=port.host_port, owner=owner, target=port.container_port)
+                for port in container.state.ports
+            )
+        return tuple(dict.fromkeys(ports))
 
     def _container_overview(self, container: ContainerRecord, sent: Counter[str]) -> ContainerOverview:
         instance, addresses, addresses6 = self.instances.by_id.get(container.id), {}, {}
@@ -89,10 +115,14 @@ class HostOverviewBuilder:
             image=container.spec.image.partition("@")[0],
             status="unhealthy" if is_unhealthy else container.state.status,
             is_simulated=container.runtime == "simulated",
-            service=container.spec.labels.get(SERVICE_LABEL, "") if container.spec.task else "",
+            service=_service_of(container),
             addresses=addresses,
             addresses6=addresses6,
         )
+
+
+def _service_of(container: ContainerRecord) -> str:
+    return container.spec.labels.get(SERVICE_LABEL, "") if container.spec.task else ""
 
 
 def _should_show_network(network: NetworkRecord, used: Counter[str]) -> bool:

@@ -116,6 +116,7 @@ class LinkDirection:
         for part, effect in apply_faults_to_frame(applying, frame, entered_at, self._parts.rng, flow):
             if effect.mode is not None:
                 dropped += segment_count(part)
+                self._parts.counters.report_lost_in_transit(part)
                 continue
             carried.append((part, effect))
             self._packets += segment_count(part)

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from shoal.judge.verdict import Finding, Verdict
 from shoal.report import messages
 from shoal.report.summary import summary, undecided_reasons
-from shoal.report.system import duplicated_writes, system_report_data
+from shoal.report.system import duplicated_writes, system_report_data, traffic_plots
 from shoal.report.traffic_table import HEADS, describe_missed_rate, traffic_table_rows
 from shoal.scenario.faults.fork import latest_fault_removal_times
 from shoal.scenario.results.outcomes import describe_counts
@@ -35,6 +35,7 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
         discounted=result.verdict.discounted,
     )
     shorter = replace(result, story=result.story[-STORY_MAX:], verdict=verdict, workloads=())
+    system = system_report_data(scenario, result)
     return {
         "title": scenario.title,
         "origin": origin,
@@ -46,7 +47,8 @@ def run_page_data(scenario: Scenario, result: Result, again: str, origin: float 
             "result": replace(shorter, samples=(), traffic=(), answers=(), messages=(), printed=()).as_json(),
             "check_counts": describe_counts(result.checks),
             "messages": [*messages.diagram_lines(result)],
-            "system": system_report_data(scenario, result),
+            "system": system,
+            "plots": [] if system else [*traffic_plots(scenario, result)],
             "undecided": undecided_reasons(verdict),
             "moments": [_times_related_to_finding(finding, result) for finding in verdict.findings],
             "traffic": [

@@ -54,7 +54,7 @@ def system_report_data(scenario: model.Scenario, result: Result) -> dict[str, An
         "sentence": _report_headline(result),
         "has_unjudged_errors": has_unjudged_errors,
         "faults": [*_fault_time_spans(result)],
-        "plots": [*plots, *_traffic_plots(scenario, result)],
+        "plots": [*plots, *traffic_plots(scenario, result)],
         "notes": [
             *advice,
             *(note for workload in result.workloads for note in _workload_notes(workload, result)),
@@ -220,7 +220,8 @@ def _format_value(before: str, value: object) -> str:
     return text if len(text) <= VALUE_LENGTH_MAX else f"{text[:VALUE_LENGTH_MAX]}..."
 
 
-def _traffic_plots(scenario: model.Scenario, result: Result) -> Iterator[dict[str, Any]]:
+def traffic_plots(scenario: model.Scenario, result: Result) -> Iterator[dict[str, Any]]:
+    """Yield the data of a latency plot for each `traffic` entry."""
     for number, traffic in enumerate(scenario.traffic):
         points = [
             (

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 import time
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Hashable, Mapping, Sequence
 from functools import partial
@@ -18,7 +19,9 @@ from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.capture import CaptureFilter
 from shoal.node.model.overview import Overview
 from shoal.scenario.worlds.packets import FRAME_BYTES
+from shoal.web.durations import record_call_durations
 from shoal.web.journal import ClusterEventJournal
+from shoal.web.load import Sampling
 from shoal.web.recorder import NodeStateRecorder, State
 from shoal.web.walks import PacketPathRecorder
 
@@ -28,6 +31,11 @@ POLL_S, POLL_MANY_S, MANY = 0.25, 0.7, 12
 ANSWER_S = 2.0
 MEMBERS_S = 1.0
 """The polling interval for the member list of a remote swarm."""
+STEP_S = 1.0
+COUNT_S = 5.0
+"""A node counts flows for so long after a poll, and a sample waits so long for a node."""
+LAST_POLL_S = 0.05
+"""The time in which a node gets the counts of the fast path, after a poll has asked for them."""
 _Answer = State | tuple[Overview, Sequence[ActiveFault]]
 """A node's overview and active faults, or the state that explains why it did not respond."""
 
@@ -59,7 +67,12 @@ class ClusterPoller:
         self._has_updates = asyncio.Event()
         self.cluster = require_running_cluster(name)
         self._journal, self._watched = journal, watched
-        self._recorder = NodeStateRecorder(journal)
+        self.times_calls: Callable[[], bool] = lambda: False
+        """Calls are followed while this returns True."""
+        # Virtual time can pass without a poll.
+        self._count_s = math.inf if wait_for_change or self.cluster.is_simulated else COUNT_S
+        self._sampling = Sampling(STEP_S, self._count_s)
+        self._recorder = NodeStateRecorder(journal, self._sampling)
         self._walks = PacketPathRecorder(journal, self._names_by_underlay_address)
         self._tasks: dict[Hashable, asyncio.Task[None]] = {}
         self._wall_s = time.time() - time.monotonic()
@@ -73,8 +86,12 @@ class ClusterPoller:
         """Unix time in seconds, derived from the monotonic clock so that it never goes back."""
         return self._wall_s + time.monotonic()
 
-    async def run(self) -> None:
-        """Poll the nodes and capture packets until cancelled. Raises ClusterError if the cluster stops."""
+    async def run(self, step_s: float = STEP_S) -> None:
+        """Poll the nodes and capture packets until cancelled. Raises ClusterError if the cluster stops.
+
+        ``step_s`` is the length of a sample of throughput.
+        """
+        self._sampling = Sampling(step_s, self._count_s)
         self._reset_recorder()  # reset the counters' baseline: skip what happened while no page was open
         try:
             while True:
@@ -94,7 +111,7 @@ class ClusterPoller:
             await asyncio.gather(*tasks, return_exceptions=True)
 
     def _reset_recorder(self) -> None:
-        self._recorder, self._first_round = NodeStateRecorder(self._journal), {}
+        self._recorder, self._first_round = NodeStateRecorder(self._journal, self._sampling), {}
         self._walks = PacketPathRecorder(self._journal, self._names_by_underlay_address)
 
     def _names_by_underlay_address(self) -> dict[str, str]:
@@ -120,6 +137,10 @@ class ClusterPoller:
                 wanted[life, "packets", self._batch_s()] = partial(self._capture_packets, entry.config)
         if self.cluster.is_remote:
             wanted["members"] = self._poll_swarm_members
+        if self.times_calls():
+            wanted["calls", len(self.cluster.nodes)] = partial(
+                record_call_durations, self.cluster, self._journal, self._wall_s
+            )
         return wanted
 
     def _reconcile_tasks(self, wanted: Mapping[Hashable, Callable[[], Coroutine[None, None, None]]]) -> None:
@@ -145,13 +166,25 @@ class ClusterPoller:
                 if self._wait_for_change:
                     await self._wait_for_change(node, time.monotonic() - asked_at)
 
+    async def poll_for_last_samples(self) -> None:
+        """Poll all nodes out of turn, so that the samples reach up to now."""
+        for pause_s in (LAST_POLL_S, 0.0) if self._wait_for_change else ():
+            for entry in self.cluster.nodes:
+                async with connect_node(entry.config, ANSWER_S) as client:
+                    answer = await self._query_node(entry, client)
+                self._advance_clock()
+                self._record_response(entry.config.name, answer)
+            await asyncio.sleep(pause_s)
+
     async def _query_node(self, entry: NodeEntry, client: NodeClient) -> _Answer:
         if not entry.is_alive:
             return "silent" if entry.state == "silent" else "dead"
         if entry.is_paused:
             return "frozen"
         try:
-            overview, faults, now = await client.fetch_overview()
+            overview, faults, now = await client.fetch_overview(
+                self._recorder.counting_request(self._count_s)
+            )
         except (NodeUnreachable, NodeError):
             return "silent"
         if self.cluster.is_simulated:

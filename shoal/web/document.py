@@ -29,19 +29,24 @@ MODULES = (
     "vendor/directive-helpers",
     "vendor/repeat",
     "journal",
+    "sites",
     "swarm",
     "parts",
     "graph",
     "experiments",
     "traffic",
+    "latency",
+    "series",
+    "links",
     "drawing",
     "sparks",
     "timeline",
     "connections",
     "details",
-    "latency",
     "anomalies",
+    "axis",
     "system",
+    "plots",
     "diagram",
     "run",
     "terminal",
@@ -120,7 +125,9 @@ def page_html(inside: bytes = b"") -> str:
     For a standalone report, pass the recorded events as JSON in ``inside``, and they are embedded. Otherwise
     the page gets its data from the server.
     """
-    style = "".join((FOLDER / name).read_text("utf-8") for name in ("vendor/xterm.css", "page.css"))
+    style = "".join(
+        (FOLDER / name).read_text("utf-8") for name in ("vendor/xterm.css", "page.css", "plots.css")
+    )
     body = [
         tag("noscript", "This page needs JavaScript."),
         tag(

@@ -13,6 +13,11 @@
 | drops     |                  | node, network, reason, count                                       |
 | packet    |                  | its headers, its path, and its bytes as a pcapng block             |
 | connection|                  | its ends, its fate, and the steps of its first packet and answer   |
+| sites     | all              | the Topology, if the cluster has sites                             |
+| late      | all              | a message, while Shoal is late with delayed packets                |
+| load      |                  | a period, and the bytes and drops of each link, port and pair      |
+| timing    | all              | an error or none, while calls are followed                         |
+| calls     |                  | their links, ports and pairs, their count, and some durations      |
 | left_out  |                  | how many watched packets are not in the journal                    |
 
 A keyed record stays in effect until the next one with the same kind and key. A null value deletes it.
@@ -23,6 +28,7 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Callable, Iterable
+from itertools import chain
 from typing import Any
 
 import msgspec
@@ -31,6 +37,8 @@ KEPT_S = 600.0
 RECORDS_MAX = 20_000
 PACKETS_MAX = 10_000
 CONNECTIONS_MAX = 500
+SAMPLES_MAX = 2_400
+CALL_GROUPS_MAX = 20_000
 
 
 class Record(msgspec.Struct, frozen=True, array_like=True):
@@ -59,8 +67,13 @@ class ClusterEventJournal:
         self.now = 0.0
         self._kept_s = kept_s
         self._records: deque[Record] = deque()
-        self._packets: deque[Record] = deque(maxlen=PACKETS_MAX)
-        self._connections: deque[Record] = deque(maxlen=CONNECTIONS_MAX)
+        self._measured: dict[str, deque[Record]] = {
+            "load": deque(maxlen=SAMPLES_MAX),
+            "calls": deque(maxlen=CALL_GROUPS_MAX),
+            "connection": deque(maxlen=CONNECTIONS_MAX),
+            "packet": deque(maxlen=PACKETS_MAX),
+        }
+        """The frequent kinds have limits of their own, so that they do not displace the others."""
         self._before: dict[tuple[str, str], Record] = {}
         self._latest: dict[tuple[str, str], Any] = {}
 
@@ -77,15 +90,17 @@ class ClusterEventJournal:
         """The records to send to a browser that has just opened the live page.
 
         The list begins with the cluster's state at the start of the retained history. The events and state
-        changes since then follow, and the captured packets come last.
+        changes since then follow, and the measurements and captured packets come last.
         """
-        return [*self._before.values(), *self._records, *self._connections, *self._packets]
+        return [*self._before.values(), *self._records, *chain(*self._measured.values())]
 
     def clear(self) -> None:
         """Discard all records, and notify the listeners."""
         self.begin, self.now = None, 0.0
-        for kept in (self._records, self._packets, self._connections, self._before, self._latest):
-            kept.clear()
+        for records in (self._records, *self._measured.values()):
+            records.clear()
+        self._before.clear()
+        self._latest.clear()
         for listener in self.listeners:
             listener(None)
 
@@ -100,7 +115,7 @@ class ClusterEventJournal:
                 self._before[old.kind, old.key] = old
             else:
                 self._before.pop((old.kind, old.key), None)
-        for captured in (self._packets, self._connections):
+        for captured in self._measured.values():
             while captured and captured[0].at < self.begin:
                 captured.popleft()
 
@@ -132,7 +147,6 @@ class ClusterEventJournal:
         self._append_and_notify(Record(self.now if at is None else round(at, 6), kind, "", value))
 
     def _append_and_notify(self, record: Record) -> None:
-        captured = {"packet": self._packets, "connection": self._connections}
-        captured.get(record.kind, self._records).append(record)
+        self._measured.get(record.kind, self._records).append(record)
         for listener in self.listeners:
             listener(record)

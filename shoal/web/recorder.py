@@ -11,9 +11,12 @@ from msgspec import structs
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import ActiveFault
 from shoal.node.datapath.drops import DropReason
+from shoal.node.model.delays import DelayTotals
+from shoal.node.model.flows import CountingRequest
 from shoal.node.model.overview import ContainerOverview, HostOverview, Overview
 from shoal.scenario.schema.fault_text import describe_active_fault
 from shoal.web.journal import ClusterEventJournal
+from shoal.web.load import LoadRecorder, Sampling
 
 State = Literal["alive", "silent", "frozen", "dead"]
 RATE_S = 2.0
@@ -34,8 +37,10 @@ _STATUSES = {"running": "runs", "exited": "has ended"}
 class NodeStateRecorder:
     """Compares each node's polled state with the previous poll, and records changes for the live page."""
 
-    def __init__(self, journal: ClusterEventJournal) -> None:
+    def __init__(self, journal: ClusterEventJournal, sampling: Sampling | None = None) -> None:
+        """Without ``sampling``, no throughput is recorded."""
         self.journal = journal
+        self._load = None if sampling is None else LoadRecorder(journal, sampling)
         self._last: dict[str, Overview] = {}
         self._sent: Counter[str] = Counter()
         self._counted_since: float | None = None
@@ -66,6 +71,20 @@ class NodeStateRecorder:
                     "traffic", network, float(f"{self._sent[network] / passed_s:.2g}") or None
                 )
             self._sent, self._counted_since = Counter(), now
+            self._record_lateness()
+
+    def _record_lateness(self) -> None:
+        hosts = self.journal.latest_values_by_key("host")
+        alive = (last for node, last in self._last.items() if hosts[node]["state"] == "alive")
+        delays = sum((overview.recent_delays for overview in alive), DelayTotals())
+        self.journal.record_state("late", "all", delays.describe_lateness() or None)
+
+    def counting_request(self, duration_s: float) -> CountingRequest | None:
+        """Return what to ask of a node, so that it counts flows for this long; None if none are recorded."""
+        if self._load is None:
+            return None
+        ports = frozenset(port.number for last in self._last.values() for port in last.host.ports)
+        return CountingRequest(duration_s, ports)
 
     def record_polled_state(self, node: str, overview: Overview, faults: Sequence[ActiveFault]) -> None:
         """Record a node's state, faults, traffic and drops from one poll."""
@@ -82,6 +101,10 @@ class NodeStateRecorder:
                 if not active.fault.is_hidden
             },
         )
+        if overview.topology is not None:
+            self.journal.record_state("sites", "all", overview.topology)
+        if self._load is not None:
+            self._load.record_counts(node, overview.flows)
         before, self._last[node] = self._last.get(node, overview), overview
         self._record_peers(node, before, overview)
         self._record_failed_lookups(node, before, overview)
@@ -117,6 +140,8 @@ class NodeStateRecorder:
 
     def record_unresponsive_node(self, node: str, state: State) -> None:
         """Record that a node did not respond. The page keeps showing its last known state."""
+        if self._load is not None:
+            self._load.forget_node(node, may_send=state == "silent")
         self._record_host(
             node, {**(self.journal.get("host", node) or structs.asdict(HostOverview())), "state": state}
         )

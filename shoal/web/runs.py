@@ -22,12 +22,15 @@ from shoal.scenario.worlds.transcript import ContainerLogGap, ContainerOutput
 from shoal.simulator.play import play_with_observer
 from shoal.simulator.world import World
 from shoal.web.journal import ClusterEventJournal
+from shoal.web.load import Sampling
 from shoal.web.recorder import NodeStateRecorder
 from shoal.web.walks import PacketPathRecorder
 
 TICK_S = 0.05
 ANSWERS_MAX = 20_000
 """The budget of node polls in a simulated run. A longer or larger run is sampled less often."""
+STEP_S, STEPS = 0.5, 600
+"""The length of a sample of throughput. A long run gets longer ones, so that it has about STEPS."""
 NETWORKS_MAX = 6
 """Packets are recorded on at most this many networks."""
 
@@ -55,6 +58,10 @@ def _networks_to_capture(journal: ClusterEventJournal) -> list[str]:
     return [*dict.fromkeys([LAN, *(name for host in hosts for name in host["networks"])])][:NETWORKS_MAX]
 
 
+def _step_s_for(scenario: Scenario) -> float:
+    return STEP_S * max(1, math.ceil((planned_duration_of(scenario) + scenario.recovery) / STEPS / STEP_S))
+
+
 def record_simulation(scenario: Scenario, seed: int) -> tuple[RunRecording, Result]:
     """Simulate a scenario, and record its events for playback in the browser.
 
@@ -65,7 +72,7 @@ def record_simulation(scenario: Scenario, seed: int) -> tuple[RunRecording, Resu
     tick_s = max(TICK_S, (lasts_s + scenario.recovery) * scenario.nodes / ANSWERS_MAX)
 
     async def watch(world: World, testbed: Testbed) -> None:
-        observer = _SimulationPoller(world, recording.journal)
+        observer = _SimulationPoller(world, recording.journal, Sampling(_step_s_for(scenario)))
         try:
             while True:
                 observer.poll_nodes()
@@ -93,8 +100,8 @@ def replay_and_record_run(scenario: Scenario, result: Result) -> RunRecording:
 class _SimulationPoller:
     """Polls the nodes of a simulation, and records their states and packets for playback in the browser."""
 
-    def __init__(self, world: World, journal: ClusterEventJournal) -> None:
-        self._world, self._journal, self._recorder = world, journal, NodeStateRecorder(journal)
+    def __init__(self, world: World, journal: ClusterEventJournal, sampling: Sampling) -> None:
+        self._world, self._journal, self._recorder = world, journal, NodeStateRecorder(journal, sampling)
         self._captures: dict[str, tuple[Agent, Capture]] = {}
         self._names: dict[str, str] = {}
         self._walks = PacketPathRecorder(journal, lambda: self._names)
@@ -112,9 +119,8 @@ class _SimulationPoller:
             if (agent := host.agent) is None or not agent.answers or world.is_frozen(node):
                 self._recorder.record_unresponsive_node(node, "frozen" if world.is_frozen(node) else "dead")
                 continue
-            self._recorder.record_polled_state(
-                node, agent.overview.read(), agent.faults.list_active_faults(now)
-            )
+            overview = agent.overview.read(self._recorder.counting_request(math.inf))
+            self._recorder.record_polled_state(node, overview, agent.faults.list_active_faults(now))
             if node not in self._captures or self._captures[node][0] is not agent:
                 self._names[agent.config.underlay_address] = node
                 self._captures[node] = (
@@ -143,9 +149,10 @@ async def record_live_cluster(
         batch_s=lambda: recording.batch_s,
         wait_for_change=testbed.wait_for_change if testbed.avoids_polling else None,
     )
-    collecting = asyncio.create_task(collector.run())
+    collecting = asyncio.create_task(collector.run(_step_s_for(scenario)))
     try:
         yield
+        await collector.poll_for_last_samples()
     finally:
         if recording.keeps_output:
             recording.printed = await testbed.read_container_output()

@@ -41,11 +41,13 @@ READ_ONLY = "this page is read-only"
 class BrowserTabMessage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A WebSocket message from a browser tab that shows the live page.
 
-    It says whether the tab is visible, which network's packets it displays, and which command to run, if any.
+    It says whether the tab is visible, which network's packets it displays, whether it plots the durations
+    of calls, and which command to run, if any.
     """
 
     is_visible: bool = False
     watched: Annotated[str, msgspec.Meta(max_length=256)] = ""
+    times_calls: bool = False
     command: str = ""
 
 
@@ -84,6 +86,7 @@ class LivePageServer:
                 self._changed.clear()
                 visible = [page.request for page in self._pages if page.request.is_visible]
                 self._source.watched = {request.watched for request in visible if request.watched}
+                self._source.times_calls = any(request.times_calls for request in visible)
                 if visible and following is None:
                     following = asyncio.create_task(self._source.keep_journal_updated())
                     following.add_done_callback(lambda _: self._changed.set())

@@ -28,6 +28,8 @@ class PageDataSource(Protocol):
     about: dict[str, Any]
     watched: Collection[str]
     """The networks whose packets at least one page is watching."""
+    times_calls: bool
+    """Whether at least one page asks for the durations of calls."""
 
     async def keep_journal_updated(self) -> None:
         """Keep recording new events for the live page, until cancelled."""
@@ -45,7 +47,9 @@ class ClusterPageSource:
     def __init__(self, name: str) -> None:
         self.journal = ClusterEventJournal(KEPT_S)
         self.watched: Collection[str] = ()
+        self.times_calls = False
         self._collector = ClusterPoller(name, self.journal, lambda: self.watched)
+        self._collector.times_calls = lambda: self.times_calls
         cluster = self._collector.cluster
         self._actions = PageCommandRunner(cluster)
         self.about: dict[str, Any] = {
@@ -75,6 +79,7 @@ class SimulationPageSource:
 
     def __init__(self, scenario: Scenario, seed: int, again: str) -> None:
         self.watched: Collection[str] = ()
+        self.times_calls = False
         self._scenario, self._seed, self._again = scenario, seed, again
         self._thread = ThreadPoolExecutor(1)  # a simulation needs an event loop of its own
         self._forks: list[str] = []

@@ -110,7 +110,7 @@ async def serving(
                 clock,
                 lambda: bench.overrun,
                 bench.captures,
-                lambda: Overview(host=HostOverview()),
+                lambda counting: Overview(host=HostOverview()),
             ),
         },
         admission,

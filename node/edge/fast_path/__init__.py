@@ -28,4 +28,5 @@ The fast path process computes the entries from the latest statements, and gives
 
 Begin with process.py, which has a diagram. pairs.py computes the pairs, and chains.py and ways.py the ways.
 rules.py, nat.py and ports.py program the kernel. client.py and statements.py are the nodes' side.
+counting.py and flow_counts.py count the frames for the plots of the live page.
 """

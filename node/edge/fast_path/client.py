@@ -31,10 +31,12 @@ from shoal.machine import timeouts
 
 from ...chaos.fast_path_policy import NONE, FastPathPolicy
 from ...datapath.counters import Counters
+from ...metering.meter import FlowMeter
 from ...stack.interface import TrafficCounter
 from ..keeper import messages
 from ..sockets.link_state import CarrierProbe
 from ..veth.wire import VethFrameRelay
+from .flow_counts import FastPathFlowReader
 from .heartbeats import PERMISSION_S, HeartbeatResponder
 from .pairs import ForwardingRequest
 from .process import connect
@@ -70,6 +72,8 @@ class FastPathConnection:
         """Whether the fast path can apply loss and NAT. In earlier releases it cannot."""
         self.has_flows: bool = greeting.get("has_flows", False)
         """Whether the fast path remembers the flows that it forwards. In earlier releases it does not."""
+        self.has_counts: bool = greeting.get("has_counts", False)
+        """Whether the fast path can count frames by their addresses. In earlier releases it cannot."""
         self.limit: str = greeting.get("limit", "")
         """Why the fast path cannot carry connections to services and published ports; "" if it can."""
         if not greeting.get("has_translations"):
@@ -156,11 +160,15 @@ class FastPathClient:
     _wires: VethFrameRelay
     _counters: Counters
     _lost: Callable[[str], None]
+    _meter: FlowMeter
 
     def __post_init__(self) -> None:
         """Start to read the fast path's responses and counters. This needs a running event loop."""
         self._statements = ForwardingRequestBuilder(
             self._fast_path_policy, self._wires, self._fast_path.number, not self._fast_path.limit
+        )
+        self._flows = FastPathFlowReader(
+            self._meter, self._wires, self.schedule_forwarding_request, can_count=self._fast_path.has_counts
         )
         self._permitted = self._applied = NONE
         """The permission in the last statement sent, and the permission in the last statement answered."""
@@ -215,6 +223,7 @@ class FastPathClient:
             if not self._fast_path.limit:
                 statement = self._statements.add_translations(statement, permission)
             statement = self._statements.add_loss_faults(statement, permission)
+        statement = self._flows.add_question(statement)
         self._stated, self._asked_at = statement, time.monotonic()
         try:
             messages.send(self._fast_path.socket, msgspec.to_builtins(statement, str_keys=True), ())
@@ -293,6 +302,7 @@ class FastPathClient:
             self._rests_until = now + min(REST_FACTOR * (now - self._asked_at), REST_S_MAX)
             self._applied = self._permitted
             self._statements.apply_response(message)
+            self._flows.apply_response(message)
             if self._answered >= self._awaited:
                 self._cancel_response_timeout()
             if self._is_due and self._answered < max(self._awaited, self._urgent):
@@ -316,6 +326,7 @@ class FastPathClient:
         self._counting = self._loop.call_later(COUNT_S, self._poll_counters_and_policy)
         if self._wires.destinations:
             self.count_kernel_forwarded_frames()
+        self._flows.withdraw_if_unwanted()
         # There is no event when another node gets a network, so poll. Containers that only receive need it.
         if self._wires.ends and self._fast_path_policy.current_allowlist().allows_more_peers_than(
             self._permitted
@@ -364,6 +375,7 @@ class FastPathClient:
         self._cancel_response_timeout()
         if self._gathering is not None:
             self._gathering.cancel()
+        self._flows.close()
         self._wires.noticed = None
         self._fast_path_policy.connection_tracker.set_fast_path(is_present=False)
         self._fast_path_policy.register_callbacks(self._fetch_loss_counts, None)

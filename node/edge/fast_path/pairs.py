@@ -132,6 +132,10 @@ class ForwardingRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True,
     """Whether the response shall say for how long the connection of each translation has been idle."""
     asks_flows: bool = False
     """Whether the response shall list the recent flows. The greeting must say ``has_flows``."""
+    counted_ports: tuple[Short, ...] | None = None
+    """The published ports, while the kernel shall count frames. The greeting must say ``has_counts``."""
+    asks_counts_of: tuple[str, ...] | None = None
+    """The names of the interfaces whose counts the response shall have."""
 
     @property
     def loss_fault_ids(self) -> set[int]:

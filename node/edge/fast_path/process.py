@@ -50,6 +50,7 @@ A node's interface indexes start at its number << 16.
 
 
 _EMPTY = ForwardingRequest(0)
+_QUESTIONS = ("asks_idle_times", "asks_flows", "asks_counts_of")
 
 
 @dataclass(eq=False)
@@ -108,6 +109,7 @@ class FastPathController:
         self._frozen.discard(address)
         greeting = {"number": self._number, "lacking": self._remedy, "has_ways": self._rules.has_ways}
         greeting |= {"limit": self._rules.limit, "has_flows": True, "has_translations": True}
+        greeting |= {"has_counts": True}
         with ExitStack() as passed:
             totals = passed.enter_context(Path("/proc/self/net/dev").open())  # each node needs its own offset
             descriptors = [*self._namespace_fds, totals.fileno()]
@@ -135,7 +137,7 @@ class FastPathController:
     def _apply_forwarding_request(self, node: _Node, statement: ForwardingRequest) -> dict[str, Any]:
         """Update the kernel's rules from a node's new list of permitted traffic; return the response."""
         before, node.statement = node.statement, statement
-        questions = {"asks_idle_times": statement.asks_idle_times, "asks_flows": statement.asks_flows}
+        questions = {name: getattr(statement, name) for name in _QUESTIONS}
         if replace(before, number=statement.number, **questions) != statement:
             self._update_rules()
         response: dict[str, Any] = {"number": statement.number}
@@ -146,6 +148,9 @@ class FastPathController:
             response["idle"] = self._idle_times_of(node)
         if statement.asks_flows:
             response["flows"] = list(self._rules.recent_flows.read())
+        if statement.asks_counts_of is not None:
+            (at, rows), own = self._rules.flow_counter.read(), set(statement.asks_counts_of)
+            response["counts"] = at, None if rows is None else [row for row in rows if row[1] in own]
         return response
 
     def _idle_times_of(self, node: _Node) -> dict[str, float]:
@@ -173,6 +178,8 @@ class FastPathController:
         }
         permitted = self._permitted = permitted_loss_and_nat_entries(awake)
         self._rules.replace_entries(permitted_lossless_entries(awake), permitted.ways, permitted.ports)
+        wishes = [one.counted_ports for one in awake.values() if one.counted_ports is not None]
+        self._rules.count_frames(frozenset(port for ports in wishes for port in ports) if wishes else None)
 
     def _remove_unused_counters(self) -> None:
         self._rules.remove_counters_except(

@@ -21,6 +21,8 @@ from itertools import count, cycle
 
 from ..keeper.nftables import NftCommandRunner
 from .commands import interface_exists, nft_map_update_commands, run_nft_commands_in_batches
+from .counting import CHAINS as COUNTING_CHAINS
+from .counting import COUNT_AND_DROP, COUNT_FORWARDED, KernelFlowCounter
 from .heartbeats import WATCHDOG_RULE, Watchdog
 from .nat import WAY_NUMBERS, MarkedRewrite, ServiceNatManager, nat_commands
 from .pairs import Loss, Pairs
@@ -102,7 +104,8 @@ class ForwardingRuleManager:
         """
         loopback = socket.if_nametoindex("lo")
         unhook = f"delete chain {_TABLE} p{loopback}"
-        self._run_commands([_DIRECT])
+        self._run_commands([_DIRECT, COUNTING_CHAINS])
+        self.flow_counter = KernelFlowCounter(self._filter)
         self.recent_flows = RecentFlowTracker(self._filter, _TABLE)
         self.watchdog = Watchdog(self._filter, _TABLE) if has_watchdog else None
         self._forward = (WATCHDOG_RULE, *_FORWARD) if has_watchdog else _FORWARD
@@ -189,10 +192,31 @@ class ForwardingRuleManager:
                 self._run_commands([f"delete chain {_TABLE} p{interface}"])
         for interface in interfaces - self._hooked:
             with suppress(OSError):  # it has just gone; its node will send a new statement
-                self._run_commands(
-                    _ingress_hook_commands(interface, [*self._forward, *(_FIND_WAY if self.has_ways else ())])
-                )
+                self._run_commands(_ingress_hook_commands(interface, self._ingress_rules()))
                 self._hooked.add(interface)
+
+    def _ingress_rules(self) -> list[str]:
+        *checks, forward = self._forward
+        counting = [f"iif . ether daddr @paired {COUNT_FORWARDED}"] if self.flow_counter.is_on else []
+        return [*checks, *counting, forward, *(_FIND_WAY if self.has_ways else ())]
+
+    def count_frames(self, ports: frozenset[int] | None) -> None:
+        """Count the forwarded frames, with these published ports; stop with None. Raises OSError."""
+        was_on = self.flow_counter.is_on
+        self.flow_counter.count(ports)
+        if self.flow_counter.is_on == was_on:
+            return
+        commands = []
+        for interface in filter(interface_exists, self._hooked):
+            chain = f"{_TABLE} p{interface}"
+            rules = (f"add rule {chain} {rule}" for rule in self._ingress_rules())
+            commands.append("\n".join([f"flush chain {chain}", *rules]))  # one transaction has all of them
+        try:
+            self._run_commands(commands)
+        except OSError:  # an interface has just gone, and older kernels remove its chain with it
+            for command in commands:
+                with suppress(OSError):
+                    self._run_commands([command])
 
     def _add_new_entries(self, pairs: Pairs, ways: Ways) -> None:
         taken = {rewrite.zone for rewrite in self._marks.values()}
@@ -311,7 +335,7 @@ def _add_chain_commands(number: int, way: FastPathEntry) -> list[str]:
     if way.to == _NAT:
         rules = [*_loss_rules(way), *_TO_NAT]
     else:  # a frame that is left to the switchboard must not meet the losses here, too
-        rules = [f"meta l4proto != tcp {REMEMBER}", *_loss_rules(way), f"fwd to {way.to}"]
+        rules = [f"meta l4proto != tcp {REMEMBER}", *_loss_rules(way), COUNT_FORWARDED, f"fwd to {way.to}"]
     return [f"add chain {_TABLE} w{number}", *(f"add rule {_TABLE} w{number} {rule}" for rule in rules)]
 
 
@@ -331,4 +355,4 @@ def _loss_rules(way: FastPathEntry) -> Iterator[str]:
         yield " ".join(f"counter name matched{loss.id}" for loss in side)
         for loss in side:
             last = math.ceil(loss.rate * _DRAWS) - 1  # nft refuses a number that cannot be drawn
-            yield f"numgen random mod {_DRAWS} <= {last} counter name hits{loss.id} drop"
+            yield f"numgen random mod {_DRAWS} <= {last} counter name hits{loss.id} {COUNT_AND_DROP}"

@@ -21,6 +21,7 @@ from ...chaos.table import ActiveFault, FaultCount
 from ...errors import TimedOut
 from ...interfaces import NodeUnreachable
 from ...model.capture import CapturedFrames, CaptureFilter
+from ...model.flows import CountingRequest
 from ...model.overview import Overview
 from ...model.status import CheckerState, DropCount, NodeStatus, SegmentTables
 from ...rpc.v1 import (
@@ -179,12 +180,16 @@ class NodeClient:
         response = await self._call_rpc(self._inspection.Status, inspection_pb2.StatusRequest())
         return protobuf_to_struct(NodeStatus, response)
 
-    async def fetch_overview(self) -> tuple[Overview, tuple[ActiveFault, ...], float]:
+    async def fetch_overview(
+        self, counting: CountingRequest | None = None
+    ) -> tuple[Overview, tuple[ActiveFault, ...], float]:
         """Fetch what the live page shows about this node.
 
         Returns an overview of the node's state, its active faults, and its current time in seconds.
         """
-        response = await self._call_rpc(self._inspection.Overview, inspection_pb2.OverviewRequest())
+        duration_s, ports = counting or CountingRequest(0.0, frozenset())
+        request = inspection_pb2.OverviewRequest(count_for_s=duration_s, published_ports=sorted(ports))
+        response = await self._call_rpc(self._inspection.Overview, request)
         faults = tuple(parse_active_fault(fault) for fault in response.faults)
         return msgspec.json.decode(response.overview, type=prepared(Overview)), faults, response.now
 

@@ -20,6 +20,7 @@ from ...chaos.table import FaultTable
 from ...errors import Unavailable
 from ...interfaces import Clock, Telemetry
 from ...model.capture import CaptureFilter
+from ...model.flows import CountingRequest
 from ...model.overview import Overview
 from ...model.status import CheckerState, DropCount, FastPathStatus
 from ...observe.captures import Capture, PacketCaptureManager
@@ -63,7 +64,7 @@ class InspectionService:
     _overrun: Callable[[], int]
     """Counts the datagrams that the kernel dropped before the node saw them."""
     _captures: PacketCaptureManager
-    _overview: Callable[[], Overview]
+    _overview: Callable[[CountingRequest | None], Overview]
     _fast_path: Callable[[], FastPathStatus] | None = None
     _observers: int = 0
 
@@ -74,7 +75,10 @@ class InspectionService:
             for active in self._faults.list_active_faults(now)
             if not active.fault.is_hidden
         ]
-        return rpc.OverviewResponse(overview=msgspec.json.encode(self._overview()), faults=faults, now=now)
+        ports = frozenset(port for port in request.published_ports if 0 < port < 1 << 16)
+        counting = CountingRequest(request.count_for_s, ports) if request.count_for_s > 0 else None
+        overview = msgspec.json.encode(self._overview(counting))
+        return rpc.OverviewResponse(overview=overview, faults=faults, now=now)
 
     async def Status(self, request: Any, context: Any) -> Any:  # noqa: N802 - the service's own name
         status = msgspec.structs.replace(

@@ -8,9 +8,9 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from ...chaos.fast_path_policy import FastPathPolicy
 from ...datapath.counters import Counters
 from ...errors import TimedOut, Unavailable
+from ...host_kernel.parts import HostParts
 from ...interfaces import Clock
 from ...model.status import FastPathStatus
 from ..fast_path.client import FastPathClient, FastPathConnection
@@ -24,18 +24,18 @@ async def start_keeper(
     directory: Path,
     clock: Clock,
     counters: Counters,
-    policy: FastPathPolicy | None,
+    host: HostParts | None,
     no_fast_path: Callable[[str], None],
 ) -> KeeperClient:
     """Start a keeper, and connect its containers to the switchboard and, if possible, to the fast path.
 
-    The fast path is not used if ``policy`` is None. If it is unusable, now or later, ``no_fast_path`` is
+    The fast path is not used if ``host`` is None. If it is unusable, now or later, ``no_fast_path`` is
     called with the reason. Raises Unavailable.
     """
     status = FastPathStatus("off")
-    if policy is not None and (directory.parent / SOCKET).exists():
+    if host is not None and (directory.parent / SOCKET).exists():
         try:
-            fast_path = await FastPathConnection.open(directory.parent, policy.address)
+            fast_path = await FastPathConnection.open(directory.parent, host.fast_path.address)
         except OSError as error:
             status = FastPathStatus(
                 "lost" if isinstance(error, ConnectionError) else "unsupported", str(error)
@@ -46,7 +46,9 @@ async def start_keeper(
                 if keeper := await KeeperClient.start_in_fast_path_namespaces(directory, fast_path):
                     wires = await _connect_switchboard(keeper, clock, counters)
                     lost = partial(_on_fast_path_lost, keeper, fast_path, no_fast_path)
-                    keeper.direct = FastPathClient(fast_path, policy, wires, counters, lost)
+                    keeper.direct = FastPathClient(
+                        fast_path, host.fast_path, wires, counters, lost, host.meter
+                    )
                     unless_used.pop_all()
                     return keeper
             status = FastPathStatus("unsupported", "its namespaces cannot be entered")

@@ -116,7 +116,7 @@ class CrunRuntime:
         Without ``host``, there is no fast path, and no container can change the host network.
         """
         self._clock, self._rng, self._counters = clock, rng, counters
-        self._fast_path_policy = host.fast_path if host else None
+        self._host = host
         self._admins = HostNetworkAdmins(host) if host else None
         return self
 
@@ -136,7 +136,7 @@ class CrunRuntime:
                 raise self._failure
             try:
                 self._keeper = await start_keeper(
-                    self._directory, self._clock, self._counters, self._fast_path_policy, self._no_fast_path
+                    self._directory, self._clock, self._counters, self._host, self._no_fast_path
                 )
                 controllers = await self._keeper.run_request(ProgramRequestHandlers.controllers)
                 self._machine = replace(self._machine, controllers=tuple(controllers))

@@ -33,7 +33,7 @@ function chaos(page, { name, state }, hosts) {
 }
 
 function ofHost(page, host, hosts) {
-  return [`Host ${host.name}`, html`<p>${[stateOf(host), host.role, host.address, host.address6, problemOf(host)].filter(Boolean).join(", ")}</p>
+  return [`Host ${host.name}`, html`<p>${[stateOf(host), host.site && `in ${host.site}`, host.role, host.address, host.address6, problemOf(host)].filter(Boolean).join(", ")}</p>
     ${page.canAct ? chaos(page, host, hosts) : page.about.can_act && !page.about.run ? html`<p class="soft">This is the past. Press Live to break something.</p>` : nothing}
     ${page.selection.peer ? nothing : html`<ul>${byName(host.containers, (container) => containerRow(page, host, container))}</ul>`}`];
 }
@@ -82,6 +82,7 @@ function help(page, isEmpty) {
     ${page.canAct && isEmpty ? html`<li>No container runs yet. Select a host, press Terminal, and type ${command(page, "docker run -d nginx")}</li>` : nothing}
     ${page.canAct ? html`<li>Drag from one host to another, to cut, delay or lose their packets.</li><li>Select a host to freeze or kill it, or for a terminal.</li>` : nothing}
     <li>Select a network to watch, and then a connection to follow it step by step.</li>
+    <li>Choose a link, a published port or a pair of services under Plots, to see what a fault costs.</li>
     <li>Drag the timeline back to see how it was.</li>
     <li>Keys: Tab and Enter work everywhere. <kbd>←</kbd> <kbd>→</kbd> move between hosts. <kbd>p</kbd> plays or pauses,
       <kbd>,</kbd> <kbd>.</kbd> go from event to event, <kbd>Esc</kbd> returns to the drawing.</li></ul>`];
@@ -100,11 +101,11 @@ export function details(page, { hosts, networks }) {
   return html`<section class="box details" aria-label="Details"><h2 id="details" tabindex="-1">${title}</h2>${content}</section>`;
 }
 
-export function lists(page, { hosts, faults, drops, change }) {
+export function lists(page, { hosts, faults, drops, change, topology }) {
   const list = ([title, items]) => html`<h2>${title}</h2><ul aria-label=${title}>${byName(items, (item) => html`<li>${item.content}</li>`)}</ul>`;
   const numbered = (contents) => contents.map((content, name) => ({ name, content }));
   const fault = ([id, parts]) =>
-    ({ name: id, content: html`${faultText(parts)}. It ends in ${Math.max(0, Math.ceil(parts[0].ends - page.moment))} s. ${action(page, "Heal", `chaos heal ${id}`)}` });
+    ({ name: id, content: html`${faultText(parts, topology)}. It ends in ${Math.max(0, Math.ceil(parts[0].ends - page.moment))} s. ${action(page, "Heal", `chaos heal ${id}`)}` });
   const away = hosts.filter((host) => ["dead", "frozen"].includes(host.state)).map((host) => `${host.name} is ${host.state}.`);
   const drop = (loss) => html`${counted(loss.count, "packet")} on ${loss.node}: <b title=${loss.reason}>${WORDS[loss.reason]}</b>, ${page.about.meanings[loss.reason]}`;
   const event = ({ at, value }) => html`<span class="soft">${page.clock(at)}</span> ${withoutIds(value)}`;

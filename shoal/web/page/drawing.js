@@ -1,6 +1,7 @@
 // Draws the swarm: a column for each host, and below them a lane for each network. Also its table view.
 import { html, nothing } from "./vendor/lit-html.js";
 import { callGraph } from "./graph.js";
+import { linkViews, siteHeads } from "./links.js";
 import { byName, table } from "./parts.js";
 import { WORDS, counted, figure, groupedBy, isBetween, isSelective, listed, withoutIds } from "./swarm.js";
 
@@ -60,8 +61,8 @@ function sum(numbers) {
   return numbers.reduce((a, b) => a + b, 0);
 }
 
-export function isWide(page, { hosts }) {
-  return Boolean(page.selection.connection) || (hosts.length <= CARDS_MAX && sum(columnsOf(hosts, page.rows)) > BESIDE_MAX);
+export function isWide(page, { hosts, links }) {
+  return Boolean(page.selection.connection) || links.length > 0 || (hosts.length <= CARDS_MAX && sum(columnsOf(hosts, page.rows)) > BESIDE_MAX);
 }
 
 export function containerRow(page, host, container) {
@@ -128,19 +129,21 @@ function lanesOf(page, networks) {
   });
 }
 
-export function drawing(page, { hosts, networks, services, drops }) {
+export function drawing(page, swarm) {
+  const { hosts, networks, services, drops } = swarm;
   const isSmall = hosts.length > CARDS_MAX, columns = isSmall ? hosts.map(() => 1) : columnsOf(hosts, page.rows);
   const rows = isSmall ? 0 : Math.max(0, ...hosts.map((host, n) => Math.ceil(page.rows.get(host.name) / columns[n])));
   const border = (host, n) => (n && host.side !== hosts[n - 1].side ? html`<hr aria-label="Partition" style="--at: ${sum(columns.slice(0, n)) / sum(columns)}">` : nothing);
   const dropping = hosts.map((host) => host.name).filter((name) => drops.some((drop) => drop.node === name && drop.reason === drops[0].reason));
   return html`<section class="drawing" aria-label="The swarm">
     <div class="scrolls"><div class="board ${isSmall ? "small" : ""} ${page.about.is_lab ? "lab" : ""}" style="--hosts: ${sum(columns)}; --widths: ${columns.map((count) => `minmax(0, ${count}fr)`).join(" ")}; --rows: ${rows}">
-      <div class="hosts"><p class="legend soft">${page.about.is_lab ? "▪ message" : "● container\n◆ task\n○ ◇ emulated\n✕ does not run\n⚠ has a fault\n▪ packet"}</p>${byName(hosts, (host, n) => card(page, host, isSmall, columns[n]))}</div>
+      ${siteHeads(swarm, columns, isSmall)}<div class="hosts"><p class="legend soft">${page.about.is_lab ? "▪ message" : "● container\n◆ task\n○ ◇ emulated\n✕ does not run\n⚠ has a fault\n▪ packet"}</p>${byName(hosts, (host, n) => card(page, host, isSmall, columns[n]))}</div>
       ${byName(lanesOf(page, networks), (network) => lane(page, network, hosts, isSmall))}
       ${hosts.map(border)}<canvas aria-hidden="true"></canvas>
     </div></div>
     ${drops.length && !page.step ? html`<p class="bad">◯ Drops on ${listed(dropping)}: ${WORDS[drops[0].reason]}</p>` : nothing}
     ${services.length && !page.step ? html`<p>Services: ${services.map((service) => html`<span class="chip">◆ ${service.name} ${service.running}${service.wanted === null ? "" : ` of ${service.wanted}`}${service.cutOff ? `, ✂ ${service.cutOff} cut off` : ""}</span> `)}</p>` : nothing}
+    ${linkViews(page, swarm)}
   </section>`;
 }
 

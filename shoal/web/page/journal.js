@@ -1,6 +1,6 @@
 // Stores the records of ../journal.py, and looks up the state at any time. It uses no browser APIs.
 
-const KEPT_MAX = { packet: 10000, connection: 500 };
+const KEPT_MAX = { packet: 10000, connection: 500, load: 2400, calls: 20000 };
 
 /** Returns how many entries of a list sorted by time are at or before `at` (binary search). */
 function countUntil(entries, at) {

@@ -7,10 +7,11 @@ import { asTable, calls, drawing, isWide, rowsOf } from "./drawing.js";
 import { showExperiments } from "./experiments.js";
 import { Journal } from "./journal.js";
 import { LOOKS, SIGNS, prose } from "./parts.js";
+import { Plots } from "./plots.js";
 import { forks, report } from "./run.js";
 import { FLIGHT_S, Sparks } from "./sparks.js";
 import { WORDS, counted, headline, swarmAt } from "./swarm.js";
-import { SystemView } from "./system.js";
+import { SystemView, drawLatencies } from "./system.js";
 import { connectTerminal, socketTo } from "./terminal.js";
 import { timeline } from "./timeline.js";
 
@@ -34,7 +35,9 @@ class Page {
   rows = new Map(); // the most lines that each host's containers have needed, so that the cards never shrink
   notice = "";
   isWhole = false; // whether the message diagram has all its lines, or its excerpt
+  timesCalls = false; // whether the user has asked for the durations of calls
   sparks = new Sparks();
+  plots = new Plots();
 
   get begin() {
     return Math.max(this.journal.begin, this.about.origin ?? 0);
@@ -86,10 +89,10 @@ class Page {
     this.socket.onclose = () => (this.about ? this.change({ isLost: true }) : document.body.append("Open the whole address that Shoal has printed, with its token."));
   }
 
-  /** Sends the server the page's visibility and watched network, and an optional command. */
+  /** Sends the server the page's visibility and what it watches, and an optional command. */
   send(command = "") {
     if (this.socket?.readyState !== WebSocket.OPEN) return;
-    this.socket.send(JSON.stringify({ is_visible: !document.hidden, watched: this.watched, command }));
+    this.socket.send(JSON.stringify({ is_visible: !document.hidden, watched: this.watched, times_calls: this.timesCalls, command }));
     if (!command) return;
     clearTimeout(this.noticeTimer);
     this.change({ notice: "One moment ..." });
@@ -114,6 +117,18 @@ class Page {
     this.watched = this.watched === network ? "" : network;
     this.send();
     this.select(this.watched ? { network } : {});
+  }
+
+  /** Shows the plots of a link, a port or a pair. */
+  plot(subject) {
+    this.plots.chosen = subject;
+    this.change({});
+    document.querySelector(".plots")?.scrollIntoView({ block: "nearest" });
+  }
+
+  timeCalls(isOn) {
+    this.change({ timesCalls: isOn });
+    this.send();
   }
 
   showPacket(packet, moment = packet.at + FLIGHT_S / 2) {
@@ -177,7 +192,7 @@ class Page {
     document.title = `${this.about.title} - Shoal`;
     render(view(this, swarm), document.body);
     this.sparks.measure(document.querySelector(".board"));
-    this.system?.draw();
+    drawLatencies();
   }
 
   /** Renders one animation frame. `passed` is the time since the previous frame, in seconds. */
@@ -231,6 +246,7 @@ function systemFirst(page) {
 
 function view(page, swarm) {
   const { about, terminal } = page, [level, message] = headlineOf(page, swarm), hasSystem = page.system || about.run?.diagram;
+  const plots = page.plots.view(page, swarm); // before the drawing, which marks the plotted link
   const isListFirst = !page.selection.host && !page.selection.packet;
   const containers = swarm.hosts.reduce((sum, host) => sum + host.containers.length, 0);
   return html`<header><h1>${about.title}</h1>
@@ -240,8 +256,9 @@ function view(page, swarm) {
     <main>
       ${hasSystem ? systemFirst(page) : nothing}
       <p class="headline ${level} ${message.length > 70 ? "long" : ""}" role="status" aria-label="Status" title=${message}><span aria-hidden="true">${SIGNS[level]}</span> ${prose(message)}</p>
+      ${swarm.late ? html`<p class="cost" role="status" aria-label="Lateness">⚠ ${swarm.late}. Durations in the last minute are too long by that much.</p>` : nothing}
       <div class="columns ${isWide(page, swarm) ? "wide" : ""}"><div class="top">${drawing(page, swarm)} ${stepper(page)}</div>
-      <div class="rest">${timeline(page)} ${calls(page, swarm)} ${asTable(page, swarm)} ${hasSystem ? nothing : page.report}</div>
+      <div class="rest">${timeline(page)} ${plots} ${calls(page, swarm)} ${asTable(page, swarm)} ${hasSystem ? nothing : page.report}</div>
       <div class="side">${isListFirst ? connections(page) : nothing} ${details(page, swarm)} ${isListFirst ? nothing : connections(page)}
       ${page.watched && !about.run ? html`<p class="cost">You watch <b>${page.watched}</b>. All packets leave the kernel's fast path: large transfers are slower.
         <button @click=${() => page.watch(page.watched)}>Stop watching</button></p>` : nothing}

@@ -23,7 +23,7 @@ export class Sparks {
     const all = (selector) => [...board.querySelectorAll(selector)], style = getComputedStyle(board);
     this.#columns = new Map(all(".host").map((host) => [host.dataset.host, host.offsetLeft + host.offsetWidth / 2]));
     this.#rows = new Map(all(".lane").map((lane) => [lane.dataset.network, lane.offsetTop + lane.offsetHeight - LINE_PIXELS]));
-    this.top = board.querySelector(".hosts").offsetHeight;
+    this.top = board.querySelector(".hosts").offsetTop + board.querySelector(".hosts").offsetHeight;
     [this.ink, this.bad, this.paper, this.focus] = ["--ink", "--bad", "--card", "--focus"].map((name) => style.getPropertyValue(name));
     this.pen = this.canvas.getContext("2d");
     this.pen.setTransform(scale, 0, 0, scale, -left * scale, 0);

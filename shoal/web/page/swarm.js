@@ -1,8 +1,9 @@
 // Derives reachability and the worst problem of the swarm from the journal. It uses no browser APIs.
+import { blameLinks, linksOf, siteOf, sitesOf, withSiteNames } from "./sites.js";
 
 export const LOST_S = 10; // the time window in which drops are counted
-// Drop reasons that a healthy swarm also has: an unneeded announcement, a closed port, a late response.
-const ROUTINE = new Set(["no_such_neighbor", "no_listener", "no_connection", "not_for_me", "unknown_protocol"]);
+// Drop reasons that a healthy swarm also has: an unneeded announcement, a closed port, a late response, the toll of a link.
+const ROUTINE = new Set(["no_such_neighbor", "no_listener", "no_connection", "not_for_me", "unknown_protocol", "link_loss", "link_queue_full", "link_mtu"]);
 export const WORDS = {}; // for the name of each drop reason; the server sends them
 const ABSENT = { dead: "dead", frozen: "frozen", silent: "not answering" };
 const PLANES = { overlay: "data", macvlan: "cable", ipvlan: "cable" }; // the one that carries a driver's packets between hosts
@@ -27,11 +28,19 @@ export function isLoss(drop) {
   return !ROUTINE.has(drop.reason);
 }
 
+/** Returns the sites and links of the cluster, which never change; undefined if it has none. */
+export function topologyOf(journal) {
+  return journal.at("sites", Infinity).get("all");
+}
+
 /** Returns the state of the whole swarm at a given time. */
 export function swarmAt(journal, moment) {
   const faults = [...journal.at("fault", moment).values()];
-  const byNumber = [...journal.at("host", moment)].map(([name, host]) => ({ ...host, name })).sort((a, b) => inOrder(a.name, b.name));
-  const hosts = groupedBySide(byNumber, cutsOf(byNumber, faults.filter((fault) => !namesContainers(fault))));
+  const topology = topologyOf(journal), siteNames = Object.keys(topology?.sites ?? {});
+  const byNumber = [...journal.at("host", moment)].map(([name, host]) => ({ ...host, name, site: topology ? siteOf(topology, name) : "" }))
+    .sort((a, b) => siteNames.indexOf(a.site) - siteNames.indexOf(b.site) || inOrder(a.name, b.name));
+  const bySide = groupedBySide(byNumber, cutsOf(byNumber, faults.filter((fault) => !namesContainers(fault))));
+  const hosts = [...groupedBy(bySide, (host) => host.site).values()].flat();
   const cuts = cutsOf(hosts, faults.filter((fault) => !fault.networks.length && fault.planes.includes("data")));
   for (const host of hosts) {
     const own = faults.filter((fault) => fault.node === host.name);
@@ -46,12 +55,20 @@ export function swarmAt(journal, moment) {
     const key = `${value.node} ${value.reason} ${value.network}`;
     drops.set(key, { ...value, count: value.count + (drops.get(key)?.count ?? 0) });
   }
+  const networks = networksOf(hosts, faults, journal.at("traffic", moment));
+  const links = topology ? linksOf(topology, hosts, cuts, faults.filter((fault) => !namesContainers(fault))) : [], sites = topology ? sitesOf(topology, links) : [];
+  const services = servicesOf(hosts.filter((host) => host.state === "alive"));
+  blameLinks(topology, sites, hosts, networks);
   return {
     hosts,
     faults,
+    topology,
+    sites,
+    links,
+    late: journal.at("late", moment).get("all"),
     drops: [...drops.values()].sort((a, b) => b.count - a.count),
-    networks: networksOf(hosts, faults, journal.at("traffic", moment)),
-    services: servicesOf(hosts.filter((host) => host.state === "alive")),
+    networks,
+    services,
     calls: [...journal.at("call", moment).values()],
     change: journal.at("change", moment).get("network"),
     isUnseen: journal.at("unseen", moment).size > 0,
@@ -159,11 +176,13 @@ function servicesOf(living) {
     ({ name, wanted, running: count(living, name), cutOff: count(living.filter((host) => host.isCutOff), name) }));
 }
 
-/** Returns a short description of one fault, given its per-host parts. */
-export function faultText(parts) {
+/** Returns a short description of one fault, given its per-host parts. It names whole sites as such. */
+export function faultText(parts, topology) {
   const first = parts.reduce((a, b) => (b.peers.length > a.peers.length ? b : a));
   if (namesContainers(first)) return first.text; // every host has such a fault
-  return `${listed(parts.filter((part) => part.text === first.text).map((part) => part.node).sort(inOrder))}: ${first.text}`;
+  const nodes = parts.filter((part) => part.text === first.text).map((part) => part.node).sort(inOrder);
+  const text = topology && first.peers.length ? first.text.replace(first.peers.join(","), () => listed(withSiteNames(topology, first.peers))) : first.text;
+  return `${listed(withSiteNames(topology, nodes))}: ${text}`;
 }
 
 export function groupedBy(items, keyOf) {
@@ -176,8 +195,17 @@ export function groupedBy(items, keyOf) {
   return groups;
 }
 
+function cutLinksText(sites, links) {
+  const cutOff = sites.filter((site) => site.isCutOff).map((site) => site.name);
+  const [first, ...more] = links.filter((link) => link.isCut && !cutOff.includes(link.one) && !cutOff.includes(link.other));
+  const alone = cutOff.length ? `${cutOff.length > 1 ? `The sites ${listed(cutOff)} are` : `The site ${cutOff[0]} is`} cut off from all other sites.` : "";
+  if (!first) return alone;
+  const way = first.there.isCut ? first.there : first.back, ends = first.there.isCut && first.back.isCut ? `between ${first.one} and ${first.other}` : `from ${way.source} to ${way.destination}`;
+  return `${alone} ${more.length ? `The links ${listed([first, ...more].map((link) => `${link.one} ↔ ${link.other}`))} are` : `The link ${ends} is`} cut.`.trim();
+}
+
 /** Returns [level, message] for the most severe problem. The level is "bad", "warning" or "good". */
-export function headline({ hosts, faults, drops, services, change, isUnseen }) {
+export function headline({ hosts, faults, drops, services, change, isUnseen, topology, sites, links }) {
   const are = (some, what) => `${listed(some.map((member) => member.name))} ${some.length > 1 ? "are" : "is"} ${what}.`;
   let found;
   if (isUnseen) return ["warning", "Nothing was recorded at this time, because no page was looked at."];
@@ -185,6 +213,7 @@ export function headline({ hosts, faults, drops, services, change, isUnseen }) {
   for (const [state, words] of Object.entries(ABSENT)) {
     if ((found = hosts.filter((host) => host.state === state)).length) return ["bad", are(found, words)];
   }
+  if ((found = cutLinksText(sites, links))) return ["bad", found];
   if ((found = hosts.filter((host) => host.isCutOff)).length) return ["bad", are(found, "cut off from all other hosts")];
   if ((found = hosts.find((host) => host.unreached.length))) {
     const side = hosts.filter((host) => host.unreached.join() === found.unreached.join()).map((host) => host.name);
@@ -201,7 +230,7 @@ export function headline({ hosts, faults, drops, services, change, isUnseen }) {
     return ["warning", `The service ${found.name} has ${found.running} of ${counted(found.wanted, "task")}.`];
   }
   if (change) return ["warning", change];
-  if (faults.length) return ["warning", `Injected fault${namesContainers(faults[0]) ? ":" : " on"} ${faultText(faults.filter((fault) => fault.id === faults[0].id))}.`];
+  if (faults.length) return ["warning", `Injected fault${namesContainers(faults[0]) ? ":" : " on"} ${faultText(faults.filter((fault) => fault.id === faults[0].id), topology)}.`];
   if ((found = hosts.find((host) => host.silent_peers.length))) return ["warning", `${found.name} gets no answer from ${listed(found.silent_peers)}.`];
   if ((found = hosts.filter((host) => host.is_behind)).length) return ["warning", are(found, "behind the swarm's store")];
   if (drops.length) return ["warning", `${drops[0].node} has dropped packets in the last ${LOST_S} s: ${WORDS[drops[0].reason]}.`];

@@ -1,8 +1,9 @@
 // Shows what a run found out about the user's system: its operations, roles and outages over the bands of the faults.
 import { html, nothing } from "./vendor/lit-html.js";
 import { anomalies } from "./anomalies.js";
+import { TimeAxis, showTip } from "./axis.js";
 import { Latency, MARKS, STRIP, duration } from "./latency.js";
-import { folded, packed, prose, wholeBar } from "./parts.js";
+import { folded, packed, prose } from "./parts.js";
 import { counted, figure, groupedBy, listed, withoutIds } from "./swarm.js";
 import { trafficTables } from "./traffic.js";
 
@@ -14,9 +15,9 @@ const seconds = (at) => `${at.toFixed(1).replace("-0.0", "0.0")}\u00a0s`;
 const during = (from, until) => `${seconds(from).slice(0, -2)} to ${seconds(until)}`;
 const lasting = (length) => `${length.toFixed(length >= 10 ? 0 : 1)}\u00a0s`;
 
-function pointText([began, latency, mark, who, what, said]) {
+function pointText([began, latency, mark, who, what, said], when = `${began.toFixed(3)} s`) {
   const outcome = { lost: "confirmed, then lost", doubled: "written once, but a read has it more than once", wrong: "succeeded, in conflict with another operation" }[mark] ?? MARKS[mark].words;
-  return `${began.toFixed(3)} s, ${who}: ${what}; ${latency === null ? "no reply" : duration(latency)}; ${outcome}${said ? `: ${said}` : ""}`;
+  return `${when}, ${who}: ${what}; ${latency === null ? "no reply" : duration(latency)}; ${outcome}${said ? `: ${said}` : ""}`;
 }
 
 /** Renders items as a list. A long one is folded, and says if it is cut. */
@@ -26,7 +27,7 @@ function list(title, items, text = (item) => item, isFolded = items.length > OPE
   return !items.length ? nothing : isFolded ? folded(title, content) : content();
 }
 
-function icon(mark) {
+export function icon(mark) {
   const { path, color, isFilled, lineWidth = 1.3 } = MARKS[mark];
   return html`<svg class="mark" viewBox="-7 -7 14 14" aria-hidden="true" style="${isFilled ? "fill" : "stroke"}: var(${color}); stroke-width: ${lineWidth}"><path d=${path}></path></svg>`;
 }
@@ -43,35 +44,22 @@ function endOfAction({ plots, faults }, lanes) {
   ].flat().reduce((latest, at) => Math.max(latest, at), 0.001);
 }
 
-/** Places bars and the bands of the faults on a span of time. */
-class TimeAxis {
-  constructor(begin, end, faults) {
-    const margin = (end - begin) / 100, part = (at) => (Math.min(end, Math.max(begin, at)) - begin + margin) / (end - begin + 2 * margin);
-    Object.assign(this, { begin, end, faults, part });
-  }
+/** Renders the scale and the canvas of a plot, as a row of a chart. `clock` formats the time of a point. */
+export function latencyRows(latency, axis, label, clock) {
+  const { groups, height } = latency, marks = [...groups.keys()];
+  const point = (event) => {
+    const found = latency.pointAt(event.offsetX, event.offsetY, event.target.clientWidth);
+    showTip(event, found ? pointText(found, clock?.(found[0])) : "");
+  };
+  return html`<div class="scale soft" aria-hidden="true">${latency.ticks.map(([y, text]) => html`<span style="top: ${y}px">${text}</span>`)}
+      ${marks.map((mark, n) => html`<span style="top: ${height + STRIP * (n + 0.5) + 2}px">${mark === "wrong" ? "conflict" : mark}</span>`)}</div>
+    <div class="area">${axis.bands()}<canvas role="img" aria-label=${label} style="height: ${height + STRIP * marks.length + 3}px" .latency=${latency}
+      @pointermove=${point} @pointerdown=${point} @pointerleave=${(event) => event.pointerType === "mouse" && showTip(event, "")}></canvas><p class="tip" hidden></p></div>`;
+}
 
-  place(from, until) {
-    return `left: ${100 * this.part(from)}%; width: ${100 * (this.part(until) - this.part(from))}%`;
-  }
-
-  bar(from, until, look, sign, text) {
-    return wholeBar(look, this.place(from, until), sign, text);
-  }
-
-  bands() {
-    return this.faults.slice(0, LISTED_MAX).map(({ from, until }) => html`<i class="band" style=${this.place(from, until)}></i>`);
-  }
-
-  row(name, bars) {
-    return html`<span class="soft">${name}</span><div class="track">${this.bands()}${bars}</div>`;
-  }
-
-  ticks() {
-    const rough = (this.end - this.begin) / 9, power = 10 ** Math.floor(Math.log10(rough)), step = power * [1, 2, 5, 10].find((factor) => factor * power >= rough), ticks = [];
-    for (let n = Math.ceil(this.begin / step); this.part(n * step) < 0.97; n += 1) ticks.push(n);
-    return html`<span></span><div class="axis soft" aria-hidden="true">${ticks.map((n) =>
-      html`<span class=${n % 2 ? "odd" : ""} style="left: ${100 * this.part(n * step)}%">${Number((n * step).toPrecision(6))} s</span>`)}</div>`;
-  }
+/** Draws the canvases whose points, size, colours or outcomes have changed. */
+export function drawLatencies() {
+  for (const canvas of document.querySelectorAll(".area canvas")) canvas.latency.draw(canvas);
 }
 
 export class SystemView {
@@ -94,11 +82,6 @@ export class SystemView {
       ${list(`${counted(system.run_notes.length, "note")} about this run`, system.run_notes, prose)}</section>`;
   }
 
-  /** Draws the canvases whose size, colours or outcomes have changed. */
-  draw() {
-    for (const canvas of document.querySelectorAll(".system canvas")) canvas.latency.draw(canvas);
-  }
-
   #faults() {
     const faults = this.system.faults.map((fault, n) => ({ ...fault, number: n + 1 }));
     if (!faults.length) return html`<h2>Faults</h2><p class="soft">No fault was done.</p>`;
@@ -111,7 +94,7 @@ export class SystemView {
   }
 
   #plot({ title, noun, points, silences, axis, latency, is_minor: isMinor }) {
-    const { groups, height, hidden } = latency, marks = [...groups.keys()], of = (mark) => groups.get(mark) ?? [];
+    const { groups, hidden } = latency, marks = [...groups.keys()], of = (mark) => groups.get(mark) ?? [];
     const good = noun === "write" ? "confirmed" : "succeeded", hasAlarm = marks.some((mark) => MARKS[mark].isAlarm);
     const words = (mark) => (mark === "wrong" && this.system.anomalies.length ? "in the examples above" : MARKS[mark].words);
     const count = (mark) => (mark === "ok" ? `${figure(of("ok").length + of("lost").length + of("wrong").length)} ${good}`
@@ -119,12 +102,7 @@ export class SystemView {
     const order = ["ok", "lost", "wrong", "failed", "unknown", "doubled"].filter((mark) => groups.has(mark));
     const toggle = (mark) => ({ target }) => {
       hidden[target.checked ? "delete" : "add"](mark);
-      this.draw();
-    };
-    const point = ({ target, offsetX, offsetY }) => {
-      const found = latency.pointAt(offsetX, offsetY, target.clientWidth), tip = target.nextElementSibling;
-      Object.assign(tip, { hidden: !found, textContent: found ? pointText(found) : "" });
-      tip.style.cssText = `top: ${offsetY + 14}px; ${offsetX < target.clientWidth / 2 ? "left" : "right"}: ${Math.min(offsetX, target.clientWidth - offsetX)}px`;
+      drawLatencies();
     };
     const gap = ([from, until, isSlow]) => `${isSlow ? "a slow answer took" : `no ${noun} succeeded for`} ${lasting(until - from)}`;
     const slow = (silences ?? []).filter((silence) => silence[2]), outages = (silences ?? []).filter((silence) => !silence[2]);
@@ -132,19 +110,15 @@ export class SystemView {
     return html`<div class="plot ${hasAlarm ? "has-alarm" : ""}" role="group" aria-label=${title}><div class="controls"><h2>${isMinor ? title.replace("Reads", "First and final reads") : title} <span class="soft">latency, log scale</span></h2>
         ${order.map((mark) => html`<label class=${MARKS[mark].isAlarm || (mark === "failed" && !hasAlarm) ? "alarm" : ""}><input type="checkbox" checked @change=${toggle(mark)}>${icon(mark)} ${count(mark)}</label>`)}</div>
       <div class="chart">
-        <div class="scale soft" aria-hidden="true">${latency.ticks.map(([y, text]) => html`<span style="top: ${y}px">${text}</span>`)}
-          ${marks.map((mark, n) => html`<span style="top: ${height + STRIP * (n + 0.5) + 2}px">${mark === "wrong" ? "conflict" : mark}</span>`)}</div>
-        <div class="area">${axis.bands()}<canvas role="img" aria-label="The latency of ${counted(points.length - of("doubled").length, noun)} over time, on a log scale: ${order.map(count).join(", ")}"
-          style="height: ${height + STRIP * marks.length + 3}px" .latency=${latency} @pointermove=${point} @pointerdown=${point}
-          @pointerleave=${({ target, pointerType }) => pointerType === "mouse" && (target.nextElementSibling.hidden = true)}></canvas><p class="tip" hidden></p></div>
+        ${latencyRows(latency, axis, `The latency of ${counted(points.length - of("doubled").length, noun)} over time, on a log scale: ${order.map(count).join(", ")}`)}
         ${outages.length ? axis.row(`no ${noun}`, outages.map((outage) => axis.bar(outage[0], outage[1], "no", "∅", gap(outage)))) : nothing}
         ${slow.length ? axis.row("slow", slow.map((silence) => axis.bar(silence[0], silence[1], "unseen", "…", gap(silence)))) : nothing}
         ${axis.ticks()}</div>
       <div class="below">${list(`${counted(outages.length, "time")} without a successful ${noun}`, outages, (outage) => html`<b class="bad">∅</b> ${during(...outage)}: ${gap(outage)}`, outages.length > 2)}
         ${list(counted(slow.length, "slow answer"), slow, (silence) => `${during(...silence)}: ${gap(silence)}`, true)}
-        ${list(counted(of("lost").length, "lost write"), of("lost"), pointText, true)}
-        ${list(`${counted(of("wrong").length, noun)} ${words("wrong")}`, of("wrong"), pointText)}
-        ${list(counted(of("doubled").length, "doubled write"), of("doubled"), pointText)}
+        ${list(counted(of("lost").length, "lost write"), of("lost"), (point) => pointText(point), true)}
+        ${list(`${counted(of("wrong").length, noun)} ${words("wrong")}`, of("wrong"), (point) => pointText(point))}
+        ${list(counted(of("doubled").length, "doubled write"), of("doubled"), (point) => pointText(point))}
         ${list(`Why ${counted(of("failed").length + of("unknown").length, noun)} did not succeed`, reasons, ([text, some]) => `${figure(some.length)} × ${text}`, true)}</div></div>`;
   }
 

@@ -2,22 +2,23 @@
 import { html, nothing } from "./vendor/lit-html.js";
 import { repeat } from "./vendor/repeat.js";
 import { action, choice, folded, packed, wholeBar } from "./parts.js";
-import { faultText, groupedBy, isLoss } from "./swarm.js";
+import { faultText, groupedBy, isLoss, topologyOf } from "./swarm.js";
 
 const COLUMNS = 200, ROWS_MAX = 4, BARS_MAX = 200;
 const SPEEDS = [4, 1, 0.25, 0.1, 0.01].map((speed) => [speed, `${speed} ×`]);
 
-/** Packs the bars for faults, absent hosts and recording gaps into as few rows as possible. */
-function faultRows(journal) {
+/** Returns the bars for faults, absent hosts and recording gaps, the earliest first. */
+export function faultBars(journal) {
+  const topology = topologyOf(journal);
   const bars = [...groupedBy(journal.spans("fault"), (span) => span.value.id).values()].map((parts) => ({
     from: Math.min(...parts.map((part) => part.from)),
     until: Math.max(...parts.map((part) => part.until)),
-    text: faultText(parts.map((part) => part.value)),
+    text: faultText(parts.map((part) => part.value), topology),
     look: "fault",
   }));
   for (const span of journal.spans("absent")) bars.push({ ...span, text: span.value, look: "no" });
   for (const span of journal.spans("unseen")) bars.push({ ...span, text: "not recorded", look: "unseen" });
-  return packed(bars.sort((a, b) => a.from - b.from).slice(-BARS_MAX), ROWS_MAX);
+  return bars.sort((a, b) => a.from - b.from).slice(-BARS_MAX);
 }
 
 export function timeline(page) {
@@ -36,7 +37,7 @@ export function timeline(page) {
   const answers = ([name, changes]) => [name, changes.map(([at, ok, text], n) =>
     ({ from: about.origin + at, until: about.origin + (changes[n + 1]?.[0] ?? Infinity), sign: ok ? "✓" : "✕", text, look: ok ? "yes" : "no" }))];
   const lanes = about.run?.system ? [] : Object.entries(about.run?.lanes ?? {}); // else system.js has them
-  const rows = [...faultRows(journal).map((bars, n) => [n ? "" : "Faults", bars]), ...lanes.map(answers)];
+  const rows = [...packed(faultBars(journal), ROWS_MAX).map((bars, n) => [n ? "" : "Faults", bars]), ...lanes.map(answers)];
   const asText = () => html`<ul class="listed">${rows.flatMap(([name, bars]) => bars.map((span) =>
     html`<li>${name || "Faults"}, ${page.clock(Math.max(begin, span.from))} to ${page.clock(Math.min(journal.now, span.until))}: ${span.text}</li>`))}</ul>`;
   return html`<section class="box" aria-label="Time">

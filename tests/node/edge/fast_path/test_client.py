@@ -34,7 +34,7 @@ def test_a_slow_fast_path_is_kept_and_gets_the_newest_permission_next(
     async def scenario() -> None:
         files = [os.open(os.devnull, os.O_RDONLY) for _ in range(3)]
         connection = FastPathConnection(near, {"number": 1, "lacking": ""}, files)
-        direct = FastPathClient(connection, policy, wires, Counters(), lost.append)
+        direct = FastPathClient(connection, policy, wires, Counters(), lost.append, Mock())
         for _ in range(2000):  # as when connections come and go; far more than the socket holds
             assert not lost
             wires.noticed()
@@ -68,7 +68,7 @@ def test_only_a_new_pair_waits_for_the_rest_after_a_response(
     async def scenario() -> None:
         files = [os.open(os.devnull, os.O_RDONLY) for _ in range(3)]
         connection = FastPathConnection(near, {"number": 1, "lacking": ""}, files)
-        direct = FastPathClient(connection, policy, wires, Counters(), Mock())
+        direct = FastPathClient(connection, policy, wires, Counters(), Mock(), Mock())
         direct.send_forwarding_request_now()
         assert messages.receive(far)[0] == {"number": 1}
         if is_fault:

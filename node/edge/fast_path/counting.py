@@ -1,0 +1,137 @@
+"""Counts the frames of the fast path by their addresses, while a node asks for it (node/metering).
+
+The rules exist only during that time, and change no frame's way. Frames without NAT are counted where they
+are forwarded. Frames with NAT are counted before and after it, so that one of the two has the client's view.
+"""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Collection, Iterator
+from typing import Any, NamedTuple
+
+from ...model.flows import Sighting
+from ..keeper.nftables import NftCommandRunner
+from .ports import TABLE
+
+FLOWS_MAX = 8192
+"""The size of each set."""
+FRESH_S = 0.3
+"""One reading of the sets serves all nodes for this long."""
+CHAINS = f"add chain {TABLE} forwarded\nadd chain {TABLE} lost\nadd rule {TABLE} lost drop"
+"""These always exist. The first is empty, and the second only drops, unless frames are counted."""
+COUNT_FORWARDED, COUNT_AND_DROP = "jump forwarded", "goto lost"
+
+_NAT_TABLE = "ip shoal_counts"
+_ELEMENT = re.compile(
+    r'("[^"]+"|\d+) \. ([\w:.]+) \. ([\w:.]+)(?: \. (\d+))?[^,}]*? counter packets (\d+) bytes (\d+)'
+)
+
+
+class _CountingSet(NamedTuple):
+    table: str
+    chain: str
+    sighting: Sighting
+    interface: str = "iif"
+    family: str = "ip"
+    port: str = ""
+    """The field of the published port, if the set is for the packets of such ports."""
+
+    @property
+    def name(self) -> str:
+        return f"{self.chain}_{self.family}_{self.port or 'any'}"
+
+    def set_command(self) -> str:
+        address = "ipv4_addr" if self.family == "ip" else "ipv6_addr"
+        key = f"iface_index . {address} . {address}" + (" . inet_service" if self.port else "")
+        limits = f"flags dynamic, timeout; size {FLOWS_MAX}; timeout 2m"
+        return f"add set {self.table} {self.name} {{ type {key}; {limits}; }}"
+
+    def rule_commands(self, ports: Collection[int]) -> Iterator[str]:
+        start, key = f"add rule {self.table} {self.chain}", f"{self.family} saddr . {self.family} daddr"
+        if not self.port:
+            yield f"{start} update @{self.name} {{ {self.interface} . {key} counter }}"
+        elif ports:
+            is_published = f"meta l4proto {{ tcp, udp }} th {self.port} {{ {', '.join(map(str, ports))} }}"
+            update = f"update @{self.name} {{ {self.interface} . {key} . th {self.port} counter }}"
+            yield f"{start} {is_published} {update} {'drop' if self.sighting == 'lost' else 'return'}"
+
+
+_SETS = (
+    _CountingSet(TABLE, "forwarded", "arrived"),
+    _CountingSet(TABLE, "forwarded", "arrived", family="ip6"),
+    _CountingSet(TABLE, "lost", "lost", port="dport"),
+    _CountingSet(TABLE, "lost", "lost"),
+    _CountingSet(TABLE, "lost", "lost", family="ip6"),
+    _CountingSet(_NAT_TABLE, "before", "sent", port="dport"),
+    _CountingSet(_NAT_TABLE, "before", "sent"),
+    _CountingSet(_NAT_TABLE, "after", "arrived", "oif", port="sport"),
+    _CountingSet(_NAT_TABLE, "after", "arrived", "oif"),
+)
+_FLUSH = (f"flush chain {TABLE} forwarded", f"flush chain {TABLE} lost")
+_DROP = f"add rule {TABLE} lost drop"
+
+
+class KernelFlowCounter:
+    """Maintains the rules that count, and reads their sets."""
+
+    def __init__(self, packet_filter: NftCommandRunner) -> None:
+        self._filter = packet_filter
+        self._ports: frozenset[int] | None = None
+        self._is_refused = False
+        self._reading: tuple[float, list[tuple[Any, ...]] | None] = 0.0, None
+
+    @property
+    def is_on(self) -> bool:
+        """Whether the rules exist."""
+        return self._ports is not None
+
+    def count(self, ports: frozenset[int] | None) -> None:
+        """Count with these published ports, or stop with None. A kernel that cannot count is left alone."""
+        if ports == self._ports or self._is_refused:
+            return
+        try:
+            self._filter.run_commands(
+                "\n".join(_stop_commands() if ports is None else _start_commands(ports))
+            )
+        except OSError:
+            self._is_refused = True
+        else:
+            self._ports, self._reading = ports, (0.0, None)
+
+    def read(self) -> tuple[float, list[tuple[Any, ...]] | None]:
+        """Return a time.monotonic(), and the totals at that time; None for them if they are incomplete.
+
+        A row has the fields of AddressedFlow, with an interface's name and with addresses as text, and then
+        the number of bytes, or of lost packets. Raises OSError.
+        """
+        if self.is_on and time.monotonic() > self._reading[0] + FRESH_S:
+            at, sets = time.monotonic(), [list(self._read_set(counting)) for counting in _SETS]
+            is_full = self._is_refused or any(len(rows) >= FLOWS_MAX for rows in sets)
+            self._reading = at, None if is_full else [row for rows in sets for row in rows]
+        return self._reading
+
+    def _read_set(self, counting: _CountingSet) -> Iterator[tuple[Any, ...]]:
+        listed = self._filter.run_commands(f"list set {counting.table} {counting.name}")
+        for interface, source, destination, port, packets, size in _ELEMENT.findall(listed):
+            ports = (int(port), 0) if counting.port == "sport" else (0, int(port or 0))
+            amount = int(packets if counting.sighting == "lost" else size)
+            yield counting.sighting, interface.strip('"'), source, destination, *ports, amount
+
+
+def _start_commands(ports: Collection[int]) -> Iterator[str]:
+    yield f"add table {_NAT_TABLE}"
+    for chain, hook in (("before", "prerouting priority -440"), ("after", "postrouting priority 200")):
+        yield f"add chain {_NAT_TABLE} {chain} {{ type filter hook {hook}; }}"
+        yield f"flush chain {_NAT_TABLE} {chain}"
+    yield from _FLUSH
+    for counting in _SETS:
+        yield counting.set_command()
+        yield from counting.rule_commands(ports)
+    yield _DROP
+
+
+def _stop_commands() -> Iterator[str]:
+    yield from (*_FLUSH, _DROP, f"delete table {_NAT_TABLE}")
+    yield from (f"delete set {TABLE} {counting.name}" for counting in _SETS if counting.table == TABLE)

@@ -1,0 +1,5 @@
+"""Counts bytes and drops by link, published port and pair of services, while somebody asks for them.
+
+meter.py counts the frames of the switchboard, and adds what the kernel has counted on the fast path
+(node/edge/fast_path/counting.py). names.py turns their addresses into names. No frame changes its way.
+"""

@@ -1,0 +1,144 @@
+"""Turns the nodes' totals of bytes and drops into the samples of the plots, which all have the same length.
+
+Nodes are polled at different moments. So what a total has gained is spread evenly over the time since its
+last reading, and a sample is recorded once every node has been read after its end.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from shoal.node.model.flows import FlowCounts, FlowKind, FlowTotal, FlowTotals
+from shoal.web.journal import SAMPLES_MAX, ClusterEventJournal
+
+FLOWS_MAX = 100
+"""A sample keeps so many ports and pairs, the busiest ones."""
+
+
+class Sampling(NamedTuple):
+    """How the flows of a cluster are sampled."""
+
+    step_s: float
+    patience_s: float = math.inf
+    """How long a sample waits for a node, before it is given up."""
+
+
+def subject_key(kind: FlowKind, one: str, other: str = "") -> str:
+    """Return the name under which the journal has both directions of a link, a port or a pair."""
+    return " ".join((kind, *sorted((one, other))))
+
+
+class _Reading(NamedTuple):
+    at: float
+    totals: FlowTotals
+
+
+@dataclass(slots=True)
+class _Sample:
+    flows: dict[str, list[float]] = field(default_factory=dict)
+    """By subject: the bytes from the first end of its key to the second, those back, and the drops."""
+    is_partial: bool = False
+    """Whether only the links are known."""
+    is_unknown: bool = False
+
+
+class LoadRecorder:
+    """Records the samples of throughput and drops. A time that was not measured gets none."""
+
+    def __init__(self, journal: ClusterEventJournal, sampling: Sampling) -> None:
+        self._journal, (self._step_s, self._patience_s) = journal, sampling
+        self._readings: dict[tuple[str, str], _Reading] = {}
+        """By node, and by the part of it that counts."""
+        self._samples: dict[int, _Sample] = {}
+        self._next: int | None = None
+        """The number of the first sample that is not recorded yet."""
+
+    def record_counts(self, node: str, counts: FlowCounts | None) -> None:
+        """Take the totals that a node has just sent; None if it does not count."""
+        now = self._journal.now
+        if counts is None:  # an earlier release, which has no links either
+            counts = FlowCounts(switchboard=FlowTotals(since=0.0), is_partial=True)
+        if self._next is None:
+            self._next = math.ceil(now / self._step_s)
+        before = self._readings.get((node, "switchboard"))
+        is_starting = counts.fast_path is not None and (node, "fast path") not in self._readings
+        if before is not None and (counts.is_partial or is_starting):
+            for sample, _ in self._samples_between(before.at, now):
+                sample.is_partial = True
+        self._take((node, "switchboard"), counts.switchboard)
+        if counts.fast_path is None:
+            self._readings.pop((node, "fast path"), None)
+        else:
+            self._take((node, "fast path"), counts.fast_path)
+        self._record_complete_samples()
+
+    def forget_node(self, node: str, *, may_send: bool) -> None:
+        """Stop waiting for a node. If it ``may_send`` still, the time since its last reading is unknown."""
+        for key in [key for key in self._readings if key[0] == node]:
+            last = self._readings.pop(key)
+            if may_send:
+                self._mark_unknown(last.at, self._journal.now)
+
+    def _take(self, key: tuple[str, str], totals: FlowTotals) -> None:
+        before, at = self._readings.get(key), self._journal.now - totals.age_s
+        if before is not None and before.totals.since != totals.since:
+            self._mark_unknown(before.at, at)
+        elif before is not None:
+            at = max(at, before.at)
+            earlier = {_ends(total): total for total in before.totals.totals}
+            shares = list(self._samples_between(before.at, at))
+            for total in totals.totals:
+                old = earlier.get(_ends(total)) or FlowTotal(*_ends(total), 0, 0)
+                if total != old:
+                    _add_gain(shares, total, old)
+        self._readings[key] = _Reading(at, totals)
+
+    def _mark_unknown(self, since: float, until: float) -> None:
+        for sample, _ in self._samples_between(since, until):
+            sample.is_unknown = True
+
+    def _samples_between(self, since: float, until: float) -> Iterator[tuple[_Sample, float]]:
+        """Yield the unrecorded samples that overlap a period, each with its share of the period."""
+        step_s, last = self._step_s, math.floor(until / self._step_s)
+        for number in range(max(math.floor(since / step_s), self._next or 0, last - SAMPLES_MAX), last + 1):
+            overlap_s = min(until, (number + 1) * step_s) - max(since, number * step_s)
+            share = overlap_s / (until - since) if until > since else 1.0
+            yield self._samples.setdefault(number, _Sample()), share
+
+    def _record_complete_samples(self) -> None:
+        for (node, _), reading in list(self._readings.items()):
+            if reading.at < self._journal.now - self._patience_s:
+                self.forget_node(node, may_send=True)
+        read_until = min((reading.at for reading in self._readings.values()), default=self._journal.now)
+        end = math.floor(read_until / self._step_s)
+        for number in sorted(number for number in self._samples if number < end):
+            if not (sample := self._samples.pop(number)).is_unknown:
+                self._record(number, sample)
+        self._next = max(self._next or 0, end)
+
+    def _record(self, number: int, sample: _Sample) -> None:
+        flows = {key: [round(amount, 1) for amount in amounts] for key, amounts in sample.flows.items()}
+        links = [key for key in flows if key.startswith("link ")]
+        others = [] if sample.is_partial else sorted(flows.keys() - links, key=lambda k: (-sum(flows[k]), k))
+        value = {
+            "from": round(number * self._step_s, 6),
+            "until": round((number + 1) * self._step_s, 6),
+            "is_partial": sample.is_partial or len(others) > FLOWS_MAX,
+            "flows": [[key, *flows[key]] for key in (*links, *others[:FLOWS_MAX])],
+        }
+        self._journal.record_event("load", value)
+
+
+def _ends(total: FlowTotal) -> tuple[FlowKind, str, str]:
+    return total.kind, total.source, total.destination
+
+
+def _add_gain(shares: list[tuple[_Sample, float]], total: FlowTotal, old: FlowTotal) -> None:
+    key = subject_key(*_ends(total))
+    for sample, share in shares:
+        amounts = sample.flows.setdefault(key, [0.0, 0.0, 0.0])
+        amounts[total.source > total.destination] += share * (total.bytes - old.bytes)
+        amounts[2] += share * (total.drops - old.drops)
