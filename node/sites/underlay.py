@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from ..chaos.delayed_sender import DelayedSender
+from ..chaos.senders import MARK
 from ..chaos.underlay import ENCAPSULATION_BYTES, ESP_HEADERS_BYTES, HEADERS_BYTES
 from ..datapath.drops import DropReason
 from ..interfaces import Channel, ScheduledDeliveryUnderlay, Underlay
@@ -60,6 +61,8 @@ class LinkedUnderlay:
 
 def _extra_bytes(channel: Channel, datagram: bytes) -> int:
     """Return by how much the IP packet on a real link would be longer than a datagram."""
+    # The trailer that names a sender is Shoal's own, so following calls must not load a link.
+    trailer_bytes = int.from_bytes(datagram[2:4], "big") if datagram[7:8] == MARK else 0
     if channel is Channel.CABLE:  # the hosts' LAN stands for a real network, which needs no tunnel
-        return -ENCAPSULATION_BYTES - ethernet.HEADER_BYTES
-    return ESP_HEADERS_BYTES if datagram.startswith(esp.LABEL) else HEADERS_BYTES
+        return -ENCAPSULATION_BYTES - ethernet.HEADER_BYTES - trailer_bytes
+    return (ESP_HEADERS_BYTES if datagram.startswith(esp.LABEL) else HEADERS_BYTES) - trailer_bytes

@@ -156,10 +156,10 @@ class DurationRecorder:
                 yield attempt, _Point(began, None, "failed", _caller_of(attempt), what, "no connection")
 
     def _sites_by_container(self) -> dict[str, str]:
-        """Return the site of each container, and under "" that of the user's machine."""
+        """Return the site of each container. A call from outside is timed at the callee, so it has no link."""
         if (topology := self._journal.get("sites", "all")) is None:
             return {}
-        return {"": topology.machine_site} | {
+        return {
             container.name: topology.site_of(node)
             for node, host in self._journal.latest_values_by_key("host").items()
             for container in host["containers"]
@@ -171,7 +171,7 @@ class DurationRecorder:
             callee, container = self._callees.get((connection.address, connection.port), ("", ""))
         if callee and connection.caller:
             yield subject_key("pair", connection.caller, callee)
-        near, far = sites.get(connection.caller_container), sites.get(container) if container else None
+        near, far = sites.get(connection.caller_container), sites.get(container)
         if near and far and near != far:
             yield subject_key("link", near, far)
         hosts, address = self._journal.latest_values_by_key("host").values(), format_ip(connection.address)

@@ -2,9 +2,11 @@
 import { html, nothing } from "./vendor/lit-html.js";
 import { addressesIn, containerRow, driverOf, faultsOf, kindOf, stateOf, problemOf } from "./drawing.js";
 import { action, byName, choice, command } from "./parts.js";
+import { withSiteNames } from "./sites.js";
 import { LOST_S, WORDS, counted, faultText, groupedBy, withoutIds } from "./swarm.js";
 
 const LINES = 5, EVENTS = 12;
+const HOST_LIST = /[\w.-]+(,(your machine|[\w.-]+))+/g; // as in the text of a fault
 const DURATIONS = [5, 20, 60, 300].map((seconds) => [seconds, `${seconds} s`]);
 
 function terminalButton(page, host, container, then) {
@@ -108,7 +110,7 @@ export function lists(page, { hosts, faults, drops, change, topology }) {
     ({ name: id, content: html`${faultText(parts, topology)}. It ends in ${Math.max(0, Math.ceil(parts[0].ends - page.moment))} s. ${action(page, "Heal", `chaos heal ${id}`)}` });
   const away = hosts.filter((host) => ["dead", "frozen"].includes(host.state)).map((host) => `${host.name} is ${host.state}.`);
   const drop = (loss) => html`${counted(loss.count, "packet")} on ${loss.node}: <b title=${loss.reason}>${WORDS[loss.reason]}</b>, ${page.about.meanings[loss.reason]}`;
-  const event = ({ at, value }) => html`<span class="soft">${page.clock(at)}</span> ${withoutIds(value)}`;
+  const event = ({ at, value }) => html`<span class="soft">${page.clock(at)}</span> ${withoutIds(value).replace(HOST_LIST, (names) => (topology ? withSiteNames(topology, names.split(",")).join(",") : names))}`;
   const all = [
     ["Faults", [...numbered(change ? [...away, change] : away), ...[...groupedBy(faults, (part) => part.id)].map(fault)]],
     [`Lost in the last ${LOST_S} s`, numbered(drops.slice(0, LINES).map(drop))],

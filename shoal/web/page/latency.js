@@ -75,9 +75,9 @@ export class Latency {
     const bins = [], levels = [], isNear = (a, b) => Math.abs(a - b) <= LEVEL * b;
     for (const point of this.groups.get("ok") ?? []) (bins[Math.floor((this.part(point[0]) * width) / BIN_PIXELS)] ??= []).push(point);
     bins.forEach((points, n) => {
-      const median = medianOf(points), last = levels.at(-1);
+      const median = medianOf(points), last = levels.findLast((level) => n <= level.bin + 3 && isNear(median, level.median));
       if (points.filter((point) => isNear(point[1], median)).length <= points.length / 2) return;
-      if (last && n <= last.bin + 2 && isNear(median, last.median)) Object.assign(last, { bin: n, points: last.points.concat(points) });
+      if (last) Object.assign(last, { bin: n, points: last.points.concat(points) });
       else levels.push({ left: n * BIN_PIXELS, bin: n, median, points });
     });
     return levels.map(({ left, bin, points }) => ({ left, right: (bin + 1) * BIN_PIXELS, median: medianOf(points) })).filter(({ left, right }) => right - left >= LEVEL_PIXELS);

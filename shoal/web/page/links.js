@@ -6,7 +6,7 @@ import { amountsIn, bitRate } from "./series.js";
 import { figure } from "./swarm.js";
 
 const MAPPED_MAX = 8, LINKS_MAX = 45; // more sites have no map, and the table has only the troubled and the busiest links
-const WIDTH = 340, RADIUS_X = 122, NAME_MAX = 11, LETTER = 9;
+const WIDTH = 420, RADIUS_X = 166, NAME_MAX = 11, LETTER = 9;
 const CURRENT_S = 6; // an older sample is no longer the current load
 
 /** Renders the names of the sites, each above the `columns` of its hosts. */

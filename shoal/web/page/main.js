@@ -256,7 +256,7 @@ function view(page, swarm) {
     <main>
       ${hasSystem ? systemFirst(page) : nothing}
       <p class="headline ${level} ${message.length > 70 ? "long" : ""}" role="status" aria-label="Status" title=${message}><span aria-hidden="true">${SIGNS[level]}</span> ${prose(message)}</p>
-      ${swarm.late ? html`<p class="cost" role="status" aria-label="Lateness">⚠ ${swarm.late}. Durations in the last minute are too long by that much.</p>` : nothing}
+      ${swarm.late ? html`<p class="cost" role="status" aria-label="Lateness">⚠ ${swarm.late}. These figures cover the last minute.</p>` : nothing}
       <div class="columns ${isWide(page, swarm) ? "wide" : ""}"><div class="top">${drawing(page, swarm)} ${stepper(page)}</div>
       <div class="rest">${timeline(page)} ${plots} ${calls(page, swarm)} ${asTable(page, swarm)} ${hasSystem ? nothing : page.report}</div>
       <div class="side">${isListFirst ? connections(page) : nothing} ${details(page, swarm)} ${isListFirst ? nothing : connections(page)}

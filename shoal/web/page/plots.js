@@ -3,19 +3,21 @@ import { html, nothing, svg } from "./vendor/lit-html.js";
 import { TimeAxis, showTip } from "./axis.js";
 import { Latency, MARKS, duration, medianOf } from "./latency.js";
 import { choice, packed } from "./parts.js";
-import { bitRate, callsOf, periodsOf, stepsOf, subjectsOf, totalsIn } from "./series.js";
+import { bitRate, callsOf, periodOf, periodsOf, stepsOf, subjectsOf, totalsIn } from "./series.js";
 import { figure, groupedBy } from "./swarm.js";
 import { icon, latencyRows } from "./system.js";
 import { faultBars } from "./timeline.js";
 
 const THROUGHPUT_HEIGHT = 120, DROPS_HEIGHT = 60, CALLS_HEIGHT = 130, TOP = 9, WIDTH = 1000;
 const FAULT_ROWS_MAX = 3, PERIODS_MAX = 9, SHORTEST_AXIS_S = 30, SHORTEST_PERIOD_S = 0.5;
+const NO_REPLY_S = 1; // a call without an end counts to a fault that begins within this time
+const OUTSIDE = "a client outside"; // as ../durations.py names it
 const WINDOWS = [[60, "the last minute"], [180, "the last 3 minutes"], [Infinity, "all that is kept"]];
 
-/** Returns the least of 1, 2, 4, 6, 8, 10, 20 ... that is not below a value. Its half is a round number too. */
+/** Returns a round number that is not below a value. Its half is round too. */
 function roundUp(value) {
   const power = 10 ** Math.floor(Math.log10(value));
-  return power * [1, 2, 4, 6, 8, 10].find((factor) => factor * power >= value * 0.999);
+  return power * [1, 1.2, 1.6, 2, 3, 4, 5, 6, 8, 10].find((factor) => factor * power >= value * 0.999);
 }
 
 /** Renders a scale and an area with one line of steps for each function of `values`. A line has gaps where no step is. */
@@ -57,13 +59,14 @@ const countOf = (points) => Math.round(points.reduce((sum, point) => sum + (poin
 function periodTable({ axis, steps, clock, end }, subject, points, isTimed) {
   const periods = periodsOf(axis.begin, end, axis.faults, SHORTEST_PERIOD_S).slice(-PERIODS_MAX), ways = subject?.ways ?? [];
   const heads = ["Period", "Faults", ...ways, ...(subject ? ["Drops"] : []), ...(points.length ? ["Calls", "Failed", "Median"] : [])];
+  const byPeriod = groupedBy(points, ([began, latency]) => periodOf(periods, began, began + (latency ?? NO_REPLY_S)));
   const row = (period) => {
-    const totals = totalsIn(steps, period), some = points.filter(([began]) => began >= period.from && began < period.until);
+    const totals = totalsIn(steps, period, periods), some = byPeriod.get(period) ?? [];
     const good = some.filter((point) => point[2] === "ok"), failed = countOf(some.filter((point) => ["failed", "unknown"].includes(point[2])));
     const load = totals ? [...ways.map((_, n) => bitRate(totals.rates[n])), figure(Math.round(totals.drops))] : [...ways, ""].map(() => "–");
     const calls = some.length || isTimed(period) ? [figure(countOf(some)), figure(failed), good.length ? duration(medianOf(good)) : "–"] : ["–", "–", "–"];
     return html`<tr class=${period.faults.length ? "faulty" : ""}><th scope="row">${clock(period.from)} to ${clock(period.until)}</th>
-      <td class="words">${period.faults.map((fault) => fault.text).join("; ") || "none"}</td>
+      <td class="words">${period.faults.length ? period.faults.map((fault) => html`<div><b>${fault.number}</b> ${fault.text}</div>`) : "none"}</td>
       ${[...(subject ? load : []), ...(points.length ? calls : [])].map((cell) => html`<td>${cell}</td>`)}</tr>`;
   };
   return html`<div class="figures periods" tabindex="0"><table aria-label="Periods"><thead><tr>${heads.map((head) => html`<th scope="col">${head}</th>`)}</tr></thead><tbody>${periods.map(row)}</tbody></table></div>`;
@@ -102,7 +105,7 @@ export class Plots {
     this.subject = subject?.key ?? "";
     const end = journal.now - origin, begin = Math.max(page.begin - origin, end - window);
     const shifted = (bar) => ({ ...bar, from: bar.from - origin, until: bar.until - origin });
-    const faults = faultBars(journal).filter((bar) => bar.look !== "unseen").map(shifted).filter((bar) => bar.until > begin);
+    const faults = faultBars(journal).filter((bar) => bar.look !== "unseen").map((bar, n) => ({ ...shifted(bar), number: n + 1 })).filter((bar) => bar.until > begin);
     const clock = (at) => (about.origin === null ? page.clock(at) : `${at.toFixed(1).replace("-0.0", "0.0")} s`);
     const axis = (this.#axis = new TimeAxis(begin, Math.max(end, begin + (about.run ? 0.001 : SHORTEST_AXIS_S)), faults, about.origin === null ? clock : null));
     const view = { axis, clock, end, steps: subject ? stepsOf(samples, subject, origin).filter((step) => step.until > begin) : [] };
@@ -112,7 +115,7 @@ export class Plots {
     return html`<div class="controls"><h2 id="plots" tabindex="-1">Plots</h2>${subject ? this.#subjectChoice(page, subjects) : nothing}
         ${about.run || !subject ? nothing : choice("over", WINDOWS, this.window, (seconds) => this.#set(page, { window: seconds }))}</div>
       ${subject ? html`<div class="chart">
-          ${faults.length ? packed(faults, FAULT_ROWS_MAX).map((bars, n) => html`<span class="soft">${n ? "" : "Faults"}</span><div class="track">${bars.map((bar) => axis.bar(bar.from, bar.until, bar.look, "", bar.text))}</div>`) : nothing}
+          ${faults.length ? packed(faults, FAULT_ROWS_MAX).map((bars, n) => html`<span class="soft">${n ? "" : "Faults"}</span><div class="track">${bars.map((bar) => axis.bar(bar.from, bar.until, bar.look, bar.number, bar.text))}</div>`) : nothing}
           ${loadRows(view, subject)} ${about.run && !ofRun.length ? nothing : this.#callRows(page, view, points, ofRun)} ${axis.ticks()}</div>
         ${periodTable(view, subject, points, isTimed)}`
       : html`<p class="soft">When containers talk to each other, or a port is published, their throughput and drops are plotted here.</p>`}`;
@@ -143,6 +146,7 @@ export class Plots {
       : timing?.error ? ["bad", timing.error]
       : timing ? ["cost", `All packets leave the kernel's fast path while calls are measured: large transfers are slower.${latency ? "" : " No call has been seen here yet."}`]
       : ["soft", "Measuring calls takes all packets off the kernel's fast path, so large transfers get slower. The plots above do not."];
-    return html`${heading("Duration of calls", canTime ? toggle : nothing, counts)}<span></span><p class=${look}>${note}</p>${plot}`;
+    const outside = points.some((point) => point[3] === OUTSIDE) ? html`<span></span><p class="soft">Calls from your machine are timed at the server, so they lack the way there and back.</p>` : nothing;
+    return html`${heading("Duration of calls", canTime ? toggle : nothing, counts)}<span></span><p class=${look}>${note}</p>${outside}${plot}`;
   }
 }

@@ -2,6 +2,7 @@
 import { subjectKey } from "./sites.js";
 
 const UNITS = ["bit/s", "kbit/s", "Mbit/s", "Gbit/s"];
+const NOTICED_S = 0.3; // a poll shows a fault up to so much later than its first drops
 
 export function bitRate(rate) {
   const rounded = Number(rate.toPrecision(3)), power = Math.max(0, Math.min(UNITS.length - 1, Math.floor(Math.log10(rounded) / 3)));
@@ -57,10 +58,15 @@ export function periodsOf(begin, end, faults, shortest) {
     .map(({ from, until }) => ({ from, until, faults: faults.filter((fault) => fault.from <= from && fault.until >= until) }));
 }
 
-/** Returns the mean rates and the drops of a period, or null if it was not measured. A sample across its edge would blur the rates. */
-export function totalsIn(steps, { from, until }) {
-  const inside = steps.filter((step) => step.from >= from && step.until <= until), touching = steps.filter((step) => step.until > from && step.from < until);
+/** Returns the period to which a span of time counts. Across an edge, that is the one with more faults: they are the likely cause. */
+export function periodOf(periods, from, until) {
+  return periods.reduce((best, period) => (period.until > from && period.from <= until && period.faults.length > (best?.faults.length ?? -1) ? period : best), null);
+}
+
+/** Returns the mean rates and the drops of one of the periods, or null if it was not measured. A sample across its edge would blur the rates. */
+export function totalsIn(steps, period, periods) {
+  const touching = steps.filter((step) => step.until > period.from && step.from < period.until), inside = touching.filter((step) => step.from >= period.from && step.until <= period.until);
   const used = inside.length ? inside : touching, mean = (way) => used.reduce((sum, step) => sum + step.rates[way], 0) / used.length;
-  const share = (step) => (Math.min(until, step.until) - Math.max(from, step.from)) / (step.until - step.from);
-  return used.length ? { rates: [mean(0), mean(1)], drops: touching.reduce((sum, step) => sum + step.drops * share(step), 0) } : null;
+  const drops = steps.filter((step) => periodOf(periods, step.from, step.until + NOTICED_S) === period).reduce((sum, step) => sum + step.drops, 0);
+  return used.length ? { rates: [mean(0), mean(1)], drops } : null;
 }

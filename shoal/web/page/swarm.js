@@ -181,8 +181,12 @@ export function faultText(parts, topology) {
   const first = parts.reduce((a, b) => (b.peers.length > a.peers.length ? b : a));
   if (namesContainers(first)) return first.text; // every host has such a fault
   const nodes = parts.filter((part) => part.text === first.text).map((part) => part.node).sort(inOrder);
-  const text = topology && first.peers.length ? first.text.replace(first.peers.join(","), () => listed(withSiteNames(topology, first.peers))) : first.text;
-  return `${listed(withSiteNames(topology, nodes))}: ${text}`;
+  if (!topology || !first.peers.length) return `${listed(withSiteNames(topology, nodes))}: ${first.text}`;
+  const near = withSiteNames(topology, nodes), far = withSiteNames(topology, first.peers);
+  const isAll = far.length > 2 && Object.keys(topology.sites).every((site) => near.includes(site) || far.includes(site));
+  const text = first.text.replace(first.peers.join(","), () => (isAll ? "all other sites" : listed(far)));
+  const isWhole = first.cuts && ["data", "cable", "control"].every((plane) => first.planes.includes(plane)); // then the list of its planes says nothing
+  return `${listed(near)}: ${isWhole ? text.replace(/ \(overlay networks[^)]*\)/, "") : text}`;
 }
 
 export function groupedBy(items, keyOf) {

@@ -30,7 +30,7 @@ async def test_no_host_is_recorded_before_all_have_answered(monkeypatch, tmp_pat
     slow_node_answers, answers = asyncio.Event(), Counter()
 
     def connect_node(config, _timeout_s):
-        async def overview():
+        async def overview(_counting):
             if config.name == "node-1":
                 await slow_node_answers.wait()
             answers[config.name] += 1
