@@ -156,7 +156,7 @@ class DurationRecorder:
                 yield attempt, _Point(began, None, "failed", _caller_of(attempt), what, "no connection")
 
     def _sites_by_container(self) -> dict[str, str]:
-        """Return the site of each container. A call from outside is timed at the callee, so it has no link."""
+        """Return the site of each container. A call from outside has none: it is timed at the callee."""
         if (topology := self._journal.get("sites", "all")) is None:
             return {}
         return {

@@ -59,7 +59,7 @@ const countOf = (points) => Math.round(points.reduce((sum, point) => sum + (poin
 function periodTable({ axis, steps, clock, end }, subject, points, isTimed) {
   const periods = periodsOf(axis.begin, end, axis.faults, SHORTEST_PERIOD_S).slice(-PERIODS_MAX), ways = subject?.ways ?? [];
   const heads = ["Period", "Faults", ...ways, ...(subject ? ["Drops"] : []), ...(points.length ? ["Calls", "Failed", "Median"] : [])];
-  const byPeriod = groupedBy(points, ([began, latency]) => periodOf(periods, began, began + (latency ?? NO_REPLY_S)));
+  const byPeriod = groupedBy(points, ([began, latency, mark]) => periodOf(periods, began, mark === "ok" ? began : began + (latency ?? NO_REPLY_S)));
   const row = (period) => {
     const totals = totalsIn(steps, period, periods), some = byPeriod.get(period) ?? [];
     const good = some.filter((point) => point[2] === "ok"), failed = countOf(some.filter((point) => ["failed", "unknown"].includes(point[2])));

@@ -40,12 +40,13 @@ export function linksOf(topology, hosts, cuts, faults) {
 }
 
 /** Returns the sites, each with the sites to which its link is cut. */
-export function sitesOf(topology, links) {
+export function sitesOf(topology, links, hosts) {
   return Object.keys(topology.sites).map((name) => {
     const own = links.filter((link) => link.one === name || link.other === name);
     const unreached = own.filter((link) => link.isCut).map((link) => (link.one === name ? link.other : link.one));
     const isCutOff = own.length > 1 && own.every((link) => link.there.isCut && link.back.isCut);
-    return { name, unreached, isCutOff, hasMachine: name === topology.machine_site, hasStore: name === topology.store_site, lacksStore: unreached.includes(topology.store_site) };
+    const lacksStore = unreached.includes(topology.store_site) && hosts.some((host) => host.site === name && !host.has_store);
+    return { name, unreached, isCutOff, hasMachine: name === topology.machine_site, hasStore: name === topology.store_site, lacksStore };
   });
 }
 

@@ -56,7 +56,7 @@ export function swarmAt(journal, moment) {
     drops.set(key, { ...value, count: value.count + (drops.get(key)?.count ?? 0) });
   }
   const networks = networksOf(hosts, faults, journal.at("traffic", moment));
-  const links = topology ? linksOf(topology, hosts, cuts, faults.filter((fault) => !namesContainers(fault))) : [], sites = topology ? sitesOf(topology, links) : [];
+  const links = topology ? linksOf(topology, hosts, cuts, faults.filter((fault) => !namesContainers(fault))) : [], sites = topology ? sitesOf(topology, links, hosts) : [];
   const services = servicesOf(hosts.filter((host) => host.state === "alive"));
   blameLinks(topology, sites, hosts, networks);
   return {

@@ -109,3 +109,15 @@ def assert_accessible(page: Page) -> None:
         page.emulate_media(color_scheme=scheme)
         found = Axe().run(page)
         assert not found.violations_count, found.generate_report()
+
+
+def plot(page: Page, title: str) -> None:
+    page.get_by_label("Link, port or pair").select_option(label=title)
+
+
+def period_rows(page: Page) -> list[dict[str, str]]:
+    """The table below the plots, by the heads of its columns."""
+    heads, *rows = page.get_by_role("table", name="Periods").evaluate(
+        "table => [...table.rows].map((row) => [...row.cells].map((cell) => cell.innerText))"
+    )
+    return [dict(zip(heads, row, strict=True)) for row in rows]
