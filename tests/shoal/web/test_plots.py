@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Iterator
 
 import pytest
@@ -17,9 +18,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.long]
 
 MEGABYTES = """([key, way]) => shoal.journal.between("load", 0, Infinity).flatMap(({ value }) => value.flows)
   .filter((flow) => flow[0] === key).reduce((sum, flow) => sum + flow[way], 0) / 2 ** 20"""
-IS_MEASURED = (
-    "() => shoal.journal.between('load', shoal.journal.now - 2, Infinity).at(-1)?.value.is_partial === false"
-)
+IS_MEASURED = """since => shoal.journal.between("load", 0, Infinity)
+  .some(({ value }) => value.from > since && !value.is_partial)"""
 
 
 @pytest.fixture(scope="module")
@@ -41,7 +41,8 @@ def address(sh: Terminal) -> Iterator[str]:
 def page(address: str) -> Iterator[Page]:
     with opened(address) as page:
         expect(page.get_by_role("region", name="Plots")).to_be_visible()
-        wait_until(lambda: page.evaluate(IS_MEASURED))
+        since = time.time()
+        wait_until(lambda: page.evaluate(IS_MEASURED, since))
         yield page
 
 
