@@ -12,7 +12,7 @@ from ..config import NodeConfig
 from ..containers.sandbox_builder import SandboxBuilder
 from ..datapath.attempts import AttemptDetector
 from ..datapath.segment import Port
-from ..datapath.watchers import Watcher
+from ..datapath.watchers import add_watcher, remove_watcher
 from ..drivers.machine import HostNetworkHardware
 from ..model.address import format_ip
 from ..model.contact_events import PROBE_COMMAND, Called, ContactEvent, Label, Labelled, Overflowed, Sought
@@ -81,7 +81,7 @@ class ContactTap:
         self._is_on, self._count = True, 0
         for table in (self._labels, self._ports, self._in_host_mode, self._calls, self._unanswered):
             table.clear()
-        node.machine.switchboard.set_watchers([*self._other_watchers(), self._detector.observe])
+        add_watcher(node.machine.switchboard, self._detector.observe)
         for container in node.own.view.containers.values():
             self._label_container(container)
         for endpoint in (*node.own.view.all_endpoints(), *node.swarm_cache.view.all_endpoints()):
@@ -90,10 +90,7 @@ class ContactTap:
     def stop(self) -> None:
         """Stop reporting, and stop looking at frames."""
         self._is_on = False
-        self._node.machine.switchboard.set_watchers(self._other_watchers())
-
-    def _other_watchers(self) -> list[Watcher]:
-        return [other for other in self._node.machine.switchboard.watchers if other != self._detector.observe]
+        remove_watcher(self._node.machine.switchboard, self._detector.observe)
 
     def _on_changes(self, changes: Changes) -> None:
         if not self._is_on:

@@ -33,7 +33,6 @@ from .sealed_tunnel import EncryptedTunnel
 from .segment import Port, Segment
 from .tunnels import Send, TunnelSegmentIndex, strip_vlan_tag_and_find_segment, with_vlan_tag
 from .vtep import Vtep
-from .watchers import Watcher, combine_watchers
 
 WORK_MAX = 4096
 """Frames that can wait in the work list: replies to replies within one call."""
@@ -57,9 +56,8 @@ class Switchboard:
         self.observers = counters.observers
         self.intercept: Intercept | None = None
         """The hook for container faults; None while there are none."""
-        self.watch: Watcher | None = None
-        """Calls all ``watchers``; None while there are none."""
-        self.watchers: list[Watcher] = []
+        self.watch: Callable[[Port, bytes, bool], None] | None = None
+        """Sees (port, frame, is_outgoing) of each frame at a port. Unlike an observer, it keeps caches on."""
         self.data_port = DATA_PORT
         """The UDP port of overlays that is in force."""
         self.encryption = encryption or Encryption()
@@ -70,10 +68,6 @@ class Switchboard:
         self._work: deque[tuple[Port, bytes]] = deque()
         self._moving = False
         self._flows = FlowCache(self.observers)
-
-    def set_watchers(self, watchers: list[Watcher]) -> None:
-        """Replace the functions that see each frame at a port."""
-        self.watchers, self.watch = watchers, combine_watchers(watchers)
 
     # -- segments and ports -----------------------------------------------------------------------
 

@@ -1,22 +1,39 @@
-"""Defines the watchers of a switchboard. Unlike observers, they keep its caches and the fast path on."""
+"""Lets several watchers share ``Switchboard.watch``. Unlike observers, they keep the fast path on."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
+from typing import NamedTuple
 
 from .segment import Port
+from .switchboard import Switchboard
 
 Watcher = Callable[[Port, bytes, bool], None]
 """Takes a port, a frame that passes it, and whether the frame leaves the port's sandbox."""
 
 
-def combine_watchers(watchers: Sequence[Watcher]) -> Watcher | None:
-    """Return one function that calls all watchers; None if there are none."""
-    if len(watchers) < 2:
-        return watchers[0] if watchers else None
+class _Several(NamedTuple):
+    watchers: list[Watcher]
 
-    def call_all(port: Port, frame: bytes, is_outgoing: bool) -> None:
-        for watcher in watchers:
+    def __call__(self, port: Port, frame: bytes, is_outgoing: bool) -> None:
+        for watcher in self.watchers:
             watcher(port, frame, is_outgoing)
 
-    return call_all
+
+def add_watcher(board: Switchboard, watcher: Watcher) -> None:
+    """Show a watcher each frame at a port. Adding it again changes nothing."""
+    _set_watchers(board, [*_other_watchers(board, watcher), watcher])
+
+
+def remove_watcher(board: Switchboard, watcher: Watcher) -> None:
+    """Remove a watcher, if it is there."""
+    _set_watchers(board, _other_watchers(board, watcher))
+
+
+def _other_watchers(board: Switchboard, watcher: Watcher) -> list[Watcher]:
+    present = board.watch.watchers if isinstance(board.watch, _Several) else [board.watch]
+    return [other for other in present if other is not None and other != watcher]
+
+
+def _set_watchers(board: Switchboard, watchers: list[Watcher]) -> None:
+    board.watch = _Several(watchers) if len(watchers) > 1 else next(iter(watchers), None)

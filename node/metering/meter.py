@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from ..chaos.underlay import ENCAPSULATION_BYTES
 from ..datapath.segment import Port
+from ..datapath.watchers import add_watcher, remove_watcher
 from ..drivers.machine import HostNetworkHardware
 from ..interfaces import Clock
 from ..model.delays import LinkTraffic
@@ -78,7 +79,7 @@ class FlowMeter:
         now = self._clock.now()
         if self._tally is None:
             self._tally, self._board.counters.loss_listener = _Tally(now, now), self
-            self._board.set_watchers([*self._board.watchers, self._count_frame])
+            add_watcher(self._board, self._count_frame)
         self.ports, self._until = request.ports, max(self._until, now + request.duration_s)
         self._name_flows()
         if self.ask_fast_path is None:
@@ -95,7 +96,7 @@ class FlowMeter:
         """Return whether a request is in force. If the last one is over, stop counting."""
         if self._tally is not None and self._clock.now() > self._until:
             self._tally = self._fast_tally = self._board.counters.loss_listener = None
-            self._board.set_watchers([other for other in self._board.watchers if other != self._count_frame])
+            remove_watcher(self._board, self._count_frame)
             self._unnamed.clear()
         return self._tally is not None
 

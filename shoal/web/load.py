@@ -22,7 +22,7 @@ class Sampling(NamedTuple):
     """How the flows of a cluster are sampled."""
 
     step_s: float
-    patience_s: float = math.inf
+    timeout_s: float = math.inf
     """How long a sample waits for a node, before it is given up."""
 
 
@@ -49,7 +49,7 @@ class LoadRecorder:
     """Records the samples of throughput and drops. A time that was not measured gets none."""
 
     def __init__(self, journal: ClusterEventJournal, sampling: Sampling) -> None:
-        self._journal, (self._step_s, self._patience_s) = journal, sampling
+        self._journal, (self._step_s, self._timeout_s) = journal, sampling
         self._readings: dict[tuple[str, str], _Reading] = {}
         """By node, and by the part of it that counts."""
         self._samples: dict[int, _Sample] = {}
@@ -110,7 +110,7 @@ class LoadRecorder:
 
     def _record_complete_samples(self) -> None:
         for (node, _), reading in list(self._readings.items()):
-            if reading.at < self._journal.now - self._patience_s:
+            if reading.at < self._journal.now - self._timeout_s:
                 self.forget_node(node, may_send=True)
         read_until = min((reading.at for reading in self._readings.values()), default=self._journal.now)
         end = math.floor(read_until / self._step_s)

@@ -20,7 +20,7 @@ ASK_S = 0.9
 
 
 class FastPathFlowReader:
-    """Adds the wish to count to a node's statements. ``send_soon`` causes a statement."""
+    """Adds the request to count to a node's statements. ``send_soon`` causes a statement."""
 
     def __init__(
         self, meter: FlowMeter, wires: VethFrameRelay, send_soon: Callable[[], None], *, can_count: bool
@@ -42,7 +42,7 @@ class FastPathFlowReader:
             self._send_soon()
 
     def add_question(self, statement: ForwardingRequest) -> ForwardingRequest:
-        """Return the statement with the wish to count, while the meter is counting."""
+        """Return the statement with the request to count, while the meter is counting."""
         self._is_stated = self._can_count and self._meter.is_counting()
         if not self._is_stated:
             return statement

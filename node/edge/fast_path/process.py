@@ -178,8 +178,10 @@ class FastPathController:
         }
         permitted = self._permitted = permitted_loss_and_nat_entries(awake)
         self._rules.replace_entries(permitted_lossless_entries(awake), permitted.ways, permitted.ports)
-        wishes = [one.counted_ports for one in awake.values() if one.counted_ports is not None]
-        self._rules.count_frames(frozenset(port for ports in wishes for port in ports) if wishes else None)
+        requests = [one.counted_ports for one in awake.values() if one.counted_ports is not None]
+        self._rules.count_frames(
+            frozenset(port for ports in requests for port in ports) if requests else None
+        )
 
     def _remove_unused_counters(self) -> None:
         self._rules.remove_counters_except(

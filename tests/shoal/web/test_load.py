@@ -33,7 +33,7 @@ def test_a_steady_flow_is_level_however_the_polls_fall() -> None:
 
 
 def test_a_time_in_which_a_node_was_not_counted_has_no_sample() -> None:
-    polls = Polls(Sampling(1.0, patience_s=3.0))
+    polls = Polls(Sampling(1.0, timeout_s=3.0))
     for second in range(12):
         polls.poll("x", second, since=0.0 if second < 3 else 2.5)
         if second < 6:

@@ -22,11 +22,21 @@ eval "$(shoal env node-2)"
 docker run -d --name client --network app alpine ping -i 0.2 db
 eval "$(shoal env node-3)"
 docker run -d --name probe --network app alpine ping -i 0.3 db"""
+SITES = """\
+shoal up -d --sites examples/sites/three-regions.yaml >up.txt 2>&1
+eval "$(shoal env node-1)"
+docker network create -d overlay --attachable app
+docker run -d --name web --network app nginx
+docker run -d --name store --network app networkstatic/iperf3 -s
+eval "$(shoal env node-5)"
+docker run -d --name backup --network app networkstatic/iperf3 -c store -t 100 -b 1M
+docker run -d --network app alpine sh -c 'while :; do timeout 2 wget -qO /dev/null web; done'"""
 SENTINEL = "shoal play examples/gallery/sentinel/master-cut-off.yaml --report run.html || test $? = 1"
 SHOP = "cd examples/buggy-shop; shoal try compose.yaml --report try.html -- pytest tests/ || test $? = 1"
 PICTURES = {
     FOLDER / "finding.png": Script((SHOP, f"{SCREENSHOT} finding")),
     FOLDER / "page.png": Script((CLUSTER, f"{SCREENSHOT} page")),
+    FOLDER / "plots.png": Script((SITES, f"{SCREENSHOT} plots")),
     FOLDER / "report.png": Script((SENTINEL, f"{SCREENSHOT} report"), images=("redis:7",)),
 }
 

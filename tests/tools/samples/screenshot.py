@@ -9,7 +9,7 @@ from pathlib import Path
 
 from playwright.sync_api import expect
 
-from tests.shoal.web.browser import address_in, headline, opened
+from tests.shoal.web.browser import address_in, button, headline, opened
 from tests.tools.samples.pictures import FOLDER
 
 REPORT_WIDTH, MARGIN = 1000, 12
@@ -29,6 +29,16 @@ def live_page() -> None:
         expect(headline(page)).to_contain_text("node-3")
         page.wait_for_timeout(TRAFFIC_MS)
         page.screenshot(path=FOLDER / "page.png")
+
+
+def plots() -> None:
+    with opened(address_in(Path("up.txt").read_text())) as page:
+        button(page, "eu ↔ asia").click()
+        button(page, "Measure calls").click()
+        page.wait_for_timeout(TRAFFIC_MS)
+        subprocess.run(["shoal", "chaos", "partition", "asia", "--for", "10s"], check=True)
+        page.wait_for_timeout(3 * TRAFFIC_MS)
+        page.get_by_role("region", name="Plots").screenshot(path=FOLDER / "plots.png")
 
 
 def report() -> None:
@@ -54,4 +64,4 @@ def finding() -> None:
 
 
 if __name__ == "__main__":
-    {"page": live_page, "report": report, "finding": finding}[sys.argv[1]]()
+    {"page": live_page, "plots": plots, "report": report, "finding": finding}[sys.argv[1]]()
