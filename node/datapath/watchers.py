@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import NamedTuple
+from dataclasses import dataclass
 
 from .segment import Port
 from .switchboard import Switchboard
@@ -12,7 +12,8 @@ Watcher = Callable[[Port, bytes, bool], None]
 """Takes a port, a frame that passes it, and whether the frame leaves the port's sandbox."""
 
 
-class _Several(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class _Several:
     watchers: list[Watcher]
 
     def __call__(self, port: Port, frame: bytes, is_outgoing: bool) -> None:

@@ -135,7 +135,7 @@ export class Plots {
   #callRows(page, { axis, clock }, points, ofRun) {
     const { about, journal } = page, latency = points.length ? new Latency(points, axis.part, CALLS_HEIGHT) : null;
     const counts = [...(latency?.groups ?? [])].map(([mark, some]) => html`<span class="count">${icon(mark)} ${figure(countOf(some))} ${MARKS[mark].words}</span>`);
-    const plot = latency ? latencyRows(latency, axis, `The duration of ${figure(countOf(points))} calls over time, on a log scale`, clock) : nothing;
+    const plot = latency ? latencyRows(latency, axis, `${figure(countOf(points))} durations over time, on a log scale`, clock) : nothing;
     if (about.run) {
       const which = choice("of the run's", ofRun.map(({ title }, n) => [n, title]), this.operations, (n) => this.#set(page, { operations: n }));
       return html`${heading("Duration of calls", which, counts)}${plot}`;
