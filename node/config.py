@@ -8,6 +8,7 @@ from __future__ import annotations
 import functools
 import ipaddress
 import json
+import signal
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -49,6 +50,8 @@ AUTHORITY_KEY = "ca-key.pem"
 """The CA's private key; only a directory in which certificates are signed has it."""
 METRICS_PORT = 9323
 """Prometheus reads metrics here; dockerd uses the same port."""
+WAS_PAUSED = signal.SIGURG
+"""Tells a node that a fault has frozen it, and not a busy machine. Nodes of earlier releases ignore it."""
 
 POOL_BITS_MAX = 20
 """A pool has at most about a million subnets."""

@@ -65,7 +65,8 @@ class FaultApplier:
     def jitter_of(self, traffic: TrafficAttributes, flow: int) -> ConnectionJitter:
         """Return the state of a connection's jitter, in this traffic's direction on its link."""
         key = self._link_key(traffic), flow
-        jitter = self._flows[key] = self._flows.pop(key, None) or ConnectionJitter()
+        jitter = self._flows.pop(key) if key in self._flows else ConnectionJitter()
+        self._flows[key] = jitter
         if len(self._flows) > FLOWS_MAX:
             del self._flows[next(iter(self._flows))]
         return jitter

@@ -70,6 +70,6 @@ class DelayedSender:
             self._lateness.record_delivery(due, self._clock.now())
             is_sent = self._underlay.send(*route, datagram)
         else:  # it measures the lateness at the receiver
-            is_sent = self._timed.send_at(*route, datagram, due)
+            is_sent = self._timed.send_at(*route, datagram, max(due, self._lateness.resumed_at))
         if not is_sent:
             self._lost(datagram)

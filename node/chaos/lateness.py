@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import deque
 
 from ..model.delays import DelayTotals
@@ -19,6 +20,8 @@ class LatenessMeter:
         self._marks: deque[tuple[float, DelayTotals]] = deque(maxlen=RECENT_S + 1)
         """The totals before the first packet of each busy second."""
         self._next_mark_at = 0.0
+        self.resumed_at = -math.inf
+        """When the node was last resumed after `shoal pause`. What the pause has held up is not late."""
 
     def record_delay(self, delay_s: float, now: float) -> None:
         """Add the delay that a packet is to get."""
@@ -31,8 +34,7 @@ class LatenessMeter:
         if now >= self._next_mark_at:
             self._mark(now)
         self._delivered += 1
-        if now > due:
-            self._late_s += now - due
+        self._late_s += max(0.0, now - max(due, self.resumed_at))
 
     def _mark(self, now: float) -> None:
         self._marks.append((now, self.totals))

@@ -25,7 +25,7 @@ from shoal.linux import syscalls
 from shoal.machine import descriptor_limit, timeouts
 
 from ..agent import Agent
-from ..config import LanNeighborAddresses, NodeConfig
+from ..config import WAS_PAUSED, LanNeighborAddresses, NodeConfig
 from ..containers.node_restart import STOP_TIMEOUT_S, wait_for_first_starts
 from ..datapath.drops import EXPLANATIONS, DropReason
 from ..dependencies import NodeIoDependencies
@@ -255,7 +255,12 @@ async def _start_node_components(
 def _connect_measurements(agent: Agent, underlay: UdpUnderlay) -> None:
     """Give the agent the times and drops that only the sockets know."""
     agent.faults.frame_sent_at = CURRENT_FRAME.sent_at
-    underlay.lateness = agent.faults.lateness
+    lateness = underlay.lateness = agent.faults.lateness
+
+    def record_resume(*_: object) -> None:
+        lateness.resumed_at = agent.deps.clock.now()
+
+    signal.signal(WAS_PAUSED, record_resume)  # the loop's own handlers would run after the overdue timers
     underlay.refused_late = lambda: agent.counters.count_segment_drops(DropReason.UNDERLAY_FULL)
 
 

@@ -20,8 +20,8 @@ from shoal.cluster.record import require_running_cluster
 from tests.e2e.port_cluster import PROBE
 from tests.e2e.test_trace import shoal
 from tests.support.addresses import free_port
-from tests.support.warm_command import warm_shoal
 from tests.support.waiting import wait_until
+from tests.support.warm_command import warm_shoal
 
 pytestmark = pytest.mark.slow
 NAME = "links"
@@ -128,6 +128,25 @@ def test_traffic_within_a_site_keeps_the_fast_path(up):
     before = direct_frames()
     up.echo(3, 4, 3000, 10)
     wait_until(lambda: direct_frames() - before > 2000)
+
+
+@pytest.mark.long
+def test_packets_that_a_paused_host_holds_up_are_not_late(up):
+    def late_s():
+        metrics = ask("metrics", "node-2") + ask("metrics", "node-4")
+        return sum(map(float, re.findall(r"shoal_lateness_seconds_sum (\S+)", metrics)))
+
+    before = late_s()
+    with ThreadPoolExecutor(1) as pool:
+        pings = pool.submit(
+            up.docker, 2, "run", "--rm", "--network", "app", "host", "ping", "-c150", "-i.01", "at-4"
+        )
+        wait_until(lambda: late_s() > before)
+        ask("pause", "node-2")
+        time.sleep(1.5)
+        ask("resume", "node-2")
+        pings.result()
+    assert late_s() - before < 1.5
 
 
 @pytest.mark.long

@@ -24,7 +24,7 @@ from shoal.cluster.processes import (
 )
 from shoal.cluster.record import NodeEntry
 from shoal.machine import timeouts
-from shoal.node.config import NodeConfig
+from shoal.node.config import WAS_PAUSED, NodeConfig
 from shoal.node.edge.keeper.disk import status
 from shoal.node.edge.keeper_client.start import is_keeper_command_for_node
 
@@ -75,6 +75,7 @@ def resume(node: NodeEntry) -> bool:
     for keeper in _keeper_processes(node):
         send_signal(keeper, signal.SIGCONT)
     fast_path.set_node_frozen(node.config.directory.parent, node.config.underlay_address, is_frozen=False)
+    send_signal(node.process, WAS_PAUSED)
     return send_signal(node.process, signal.SIGCONT)
 
 

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import asyncio
 
-from msgspec.structs import replace
-
 from shoal.node.model.delays import DelayTotals
 from shoal.scenario.schema.fault_steps import BandwidthStep, DelayStep, ReorderStep, SlowNodeStep
 from shoal.scenario.schema.step import Step
@@ -21,7 +19,6 @@ class LatenessObserver:
         self._testbed = testbed
         self.totals = DelayTotals()
         self._last: dict[str, DelayTotals] = {}
-        self._frozen: set[str] = set()
         self._has_delays = False
 
     async def start(self) -> None:
@@ -51,14 +48,8 @@ class LatenessObserver:
             return
         last = self._last.get(node, DelayTotals())
         has_restarted = totals.delivered < last.delivered or totals.delay_s < last.delay_s
-        added = totals if has_restarted else totals - last
-        self.totals += replace(added, late_s=0.0) if node in self._frozen else added
-        self._frozen.discard(node)
+        self.totals += totals if has_restarted else totals - last
         self._last[node] = totals
-
-    def record_freeze(self, node: str) -> None:
-        """Leave out a host's lateness until it is next asked, because a fault holds its packets up."""
-        self._frozen.add(node)
 
     def forget(self, node: str) -> None:
         """Record that a host goes down, and so counts from 0 again."""

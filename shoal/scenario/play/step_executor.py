@@ -114,8 +114,6 @@ class StepExecutor:
         try:
             if isinstance(step, model.LifecycleStep):
                 await self.lifecycle.execute_step(number, step, seed)
-                if isinstance(step, model.PauseStep) and step.node:
-                    self.lateness.record_freeze(step.node)
             elif isinstance(step, model.CommandStep):
                 await self.lifecycle.run_fault_command(number, step)
             else:
