@@ -1,9 +1,13 @@
 // Plots the latency and the outcome of operations over time, on a canvas. Every operation is drawn.
+import { groupedBy } from "./swarm.js";
 
 export const PAD = 9; // pixels above and below the scale, so that no mark is cut off
 export const STRIP = 16; // the height of one outcome's strip below the scale
 const NEAR_PIXELS = 16, SHORTEST_S = 1e-5;
-const TICK_PIXELS = 18, BIN_PIXELS = 24, LEVEL_PIXELS = 72;
+const TICK_PIXELS = 18, ROW_PIXELS = 20, TEXT_PIXELS = 24, DECADE_PIXELS = 75, CLIENTS_HEIGHT = 280;
+const BIN_PIXELS = 24, LEVEL_PIXELS = 72, JUDGED_PIXELS = 800; // the last is the width at which the levels of clients are compared
+const FAR = 3, OUTLIER_SHARE = 0.05; // an outlier is so many times beyond all successes, and outliers are so few
+const CLIENT_COLORS = ["--ok", "--second", "--third", "--fourth", "--soft"];
 const LEVEL = 0.1; // latencies that differ by less than this share are on one level
 
 /** Each outcome has a shape of its own. A shape is an SVG path around 0,0, so the legend and the canvas share it. */
@@ -26,61 +30,81 @@ export function medianOf(points) {
   return [...points].sort((a, b) => a[1] - b[1]).find((point) => (half -= point[6] ?? 1) <= 0)[1];
 }
 
-/** Returns the latencies of 1, 2 and 5 times a power of ten, from the last one below `least` to the first above `most`. */
-function roundValues(least, most) {
-  const values = [];
-  for (let power = Math.floor(Math.log10(least)) - 1; power <= Math.log10(most) + 1.1; power += 1) values.push(...[1, 2, 5].map((factor) => Number(`${factor}e${power}`)));
-  return values.slice(values.findLastIndex((value) => value <= least), values.findIndex((value) => value > most) + 1);
+const isNear = (a, b) => Math.abs(a - b) <= LEVEL * b;
+
+/** Returns the least and the most latency of some points. */
+function rangeOf(points) {
+  const [least, most] = points.reduce(([low, high], [, latency]) => [Math.min(low, latency), Math.max(high, latency)], [Infinity, SHORTEST_S]);
+  return [Math.max(SHORTEST_S, Math.min(least, most)), most];
 }
 
-/** One plot. A point is [began, latency or null, mark, who, what, said], as ../system.py makes it. */
+/** Returns the stretches in which most of the points took about the same time: {left, right, median}. `x` gives a point's pixels. */
+function levelsOf(points, x) {
+  const bins = [], levels = [];
+  for (const point of points) (bins[Math.floor(x(point) / BIN_PIXELS)] ??= []).push(point);
+  bins.forEach((some, n) => {
+    const median = medianOf(some), last = levels.findLast((level) => n <= level.bin + 3 && isNear(median, level.median));
+    if (some.filter((point) => isNear(point[1], median)).length <= some.length / 2) return;
+    if (last) Object.assign(last, { bin: n, points: last.points.concat(some) });
+    else levels.push({ left: n * BIN_PIXELS, bin: n, median, points: some });
+  });
+  return levels.map(({ left, bin, points: some }) => ({ left, right: (bin + 1) * BIN_PIXELS, median: medianOf(some) })).filter(({ left, right }) => right - left >= LEVEL_PIXELS);
+}
+
+/** Returns the successful points by client if a few clients keep to levels that differ, as in different sites; else null. */
+function clientsApart(points, part) {
+  const clients = groupedBy(points, (point) => point[3]);
+  if (clients.size < 2 || clients.size > CLIENT_COLORS.length) return null;
+  const levels = [...clients.values()].flatMap((own) => levelsOf(own, ([began]) => JUDGED_PIXELS * part(began)));
+  const differ = (a, b) => Math.min(a.right, b.right) - Math.max(a.left, b.left) >= JUDGED_PIXELS / 5 && a.median > (1 + 2 * LEVEL) * b.median;
+  return levels.some((a) => levels.some((b) => differ(a, b))) ? new Map([...clients].sort(([a], [b]) => a.localeCompare(b))) : null;
+}
+
+/** One plot. A point is [began, latency or null, mark, who, what, said], as ../../report/system.py makes it. */
 export class Latency {
   hidden = new Set();
 
-  /** `part` maps a time to 0..1 of the width; `height` is that of the scale, in pixels. */
+  /** `part` maps a time to 0..1 of the width; `height` is that of the scale, in pixels. The levels of several clients get more. */
   constructor(points, part, height) {
-    Object.assign(this, { part, height, groups: new Map(Object.keys(MARKS).map((mark) => [mark, []])) });
-    let least = Infinity, most = SHORTEST_S;
-    for (const point of points) {
-      this.groups.get(point[2]).push(point);
-      if (point[1] === null) this.hasEndless = true;
-      else [least, most] = [Math.min(least, point[1]), Math.max(most, point[1])];
-    }
-    for (const [mark, some] of this.groups) if (!some.length) this.groups.delete(mark);
-    least = Math.max(SHORTEST_S, Math.min(least, most));
-    this.values = roundValues(least, most);
-    if (this.values.length > height / TICK_PIXELS / 1.4) { // there is room only for the powers of ten
-      const low = Math.floor(Math.log10(least)), high = Math.max(low + 1, Math.ceil(Math.log10(most)));
-      this.values = Array.from({ length: high - low + 1 }, (_, n) => 10 ** (low + n));
-    }
-    [this.low, this.high] = [this.values[0], this.values.at(-1)].map(Math.log10);
+    const byMark = groupedBy(points, (point) => point[2]), ended = points.filter((point) => point[1] !== null), good = byMark.get("ok") ?? [];
+    Object.assign(this, { part, groups: new Map(Object.keys(MARKS).filter((mark) => byMark.has(mark)).map((mark) => [mark, byMark.get(mark)])), clients: clientsApart(good, part) });
+    this.height = this.clients ? Math.max(height, CLIENTS_HEIGHT) : height;
+    // A few failures must not flatten all other points, so those that are far out get a row at the edge.
+    const [fastest, slowest] = rangeOf(good), isFar = ([, latency, mark]) => !MARKS[mark].isAlarm && (latency > FAR * slowest || latency < fastest / FAR);
+    const far = ended.filter(isFar), outliers = far.length <= OUTLIER_SHARE * good.length ? far : [];
+    const [least, most] = rangeOf(outliers.length ? ended.filter((point) => !isFar(point)) : ended);
+    this.rows = { endless: ended.length < points.length, longer: outliers.some((point) => point[1] > most), shorter: outliers.some((point) => point[1] < least) };
+    this.#chooseScale(least, most);
   }
 
-  /** Returns the pixels from the top. An operation without an end has a row of its own there. */
+  /** Fits the scale to a narrow range, with ticks such as 20 and 50. A wide one goes from one power of ten to another. */
+  #chooseScale(least, most) {
+    const first = Math.floor(Math.log10(least)), last = Math.max(first + 1, Math.ceil(Math.log10(most)));
+    const powers = Array.from({ length: last - first + 1 }, (_, n) => first + n), decades = Math.log10(most / least);
+    if (decades > this.height / DECADE_PIXELS) return Object.assign(this, { low: first, high: last, values: powers.map((power) => Number(`1e${power}`)) });
+    const margin = Math.max(0.1, (0.6 - decades) / 2), low = Math.log10(least) - margin, high = Math.log10(most) + margin;
+    const values = [first - 1, ...powers].flatMap((power) => (decades < 1 ? [1, 2, 3, 5] : [1, 2, 5]).map((factor) => Number(`${factor}e${power}`)));
+    return Object.assign(this, { low, high, values: values.filter((value) => Math.log10(value) >= low && Math.log10(value) <= high) });
+  }
+
+  /** Returns the pixels from the top. Operations without an end, and the outliers, have rows of their own. */
   y(latency) {
     if (latency === null) return PAD;
-    const top = this.hasEndless ? PAD + 20 : PAD, up = (Math.log10(Math.max(SHORTEST_S, latency)) - this.low) / (this.high - this.low);
-    return this.height - PAD - up * (this.height - PAD - top);
+    const { endless, longer, shorter } = this.rows, top = PAD + ROW_PIXELS * (endless + longer), bottom = this.height - PAD - ROW_PIXELS * shorter;
+    const up = (Math.log10(Math.max(SHORTEST_S, latency)) - this.low) / (this.high - this.low);
+    return longer && up > 1 ? top - ROW_PIXELS : shorter && up < 0 ? bottom + ROW_PIXELS : bottom - Math.max(0, up) * (bottom - top);
   }
 
-  /** Returns [y, label] for the round values that have room. */
+  /** Returns [y, label] for the round values that have room, and for the rows. */
   get ticks() {
-    const ticks = [];
+    const ticks = [], rows = [["endless", null, "no reply"], ["longer", Infinity, "longer"], ["shorter", 0, "shorter"]];
     for (const value of this.values) if (!ticks.length || ticks.at(-1)[0] - this.y(value) >= TICK_PIXELS) ticks.push([this.y(value), duration(value)]);
-    return this.hasEndless ? [[PAD, "no reply"], ...ticks] : ticks;
+    return [...rows.filter(([row]) => this.rows[row]).map(([, latency, label]) => [this.y(latency), label]), ...ticks];
   }
 
-  /** Returns the stretches in which most successful operations took about the same time: {left, right, median}, in pixels. */
-  levels(width) {
-    const bins = [], levels = [], isNear = (a, b) => Math.abs(a - b) <= LEVEL * b;
-    for (const point of this.groups.get("ok") ?? []) (bins[Math.floor((this.part(point[0]) * width) / BIN_PIXELS)] ??= []).push(point);
-    bins.forEach((points, n) => {
-      const median = medianOf(points), last = levels.findLast((level) => n <= level.bin + 3 && isNear(median, level.median));
-      if (points.filter((point) => isNear(point[1], median)).length <= points.length / 2) return;
-      if (last) Object.assign(last, { bin: n, points: last.points.concat(points) });
-      else levels.push({ left: n * BIN_PIXELS, bin: n, median, points });
-    });
-    return levels.map(({ left, bin, points }) => ({ left, right: (bin + 1) * BIN_PIXELS, median: medianOf(points) })).filter(({ left, right }) => right - left >= LEVEL_PIXELS);
+  /** Returns the successful points as [client, points, colour]. The client is "" if they are not told apart. */
+  get series() {
+    return this.clients ? [...this.clients].map(([client, points], n) => [client, points, CLIENT_COLORS[n]]) : [["", this.groups.get("ok") ?? [], MARKS.ok.color]];
   }
 
   /** Draws all points, the rarer outcomes on top. Marks can cover each other, so each outcome also has a strip. */
@@ -95,21 +119,41 @@ export class Latency {
     pen.fillRect(0, this.height, width, 1);
     const marks = [...this.groups.keys()], rank = (mark) => (MARKS[mark].isAlarm ? 0 : this.groups.get(mark).length);
     for (const mark of [...marks].sort((a, b) => rank(b) - rank(a))) {
-      const color = style.getPropertyValue(MARKS[mark].color), image = stamp(MARKS[mark], color, scale), places = new Set(), columns = new Set();
-      for (const [began, latency] of this.groups.get(mark)) {
-        const x = Math.round(this.part(began) * width);
-        columns.add(x);
-        places.add(1024 * x + Math.round(this.y(latency))); // a second mark on the same pixel would look the same
+      for (const [, points, variable] of mark === "ok" ? this.series : [["", this.groups.get(mark), MARKS[mark].color]]) {
+        const color = style.getPropertyValue(variable), image = stamp(MARKS[mark], color, scale), places = new Set(), columns = new Set();
+        for (const [began, latency] of points) {
+          const x = Math.round(this.part(began) * width);
+          columns.add(x);
+          places.add(1024 * x + Math.round(this.y(latency))); // a second mark on the same pixel would look the same
+        }
+        if (!this.hidden.has(mark)) for (const place of places) pen.drawImage(image, (place >> 10) - 8, (place & 1023) - 8, 16, 16);
+        pen.fillStyle = style.getPropertyValue(MARKS[mark].color);
+        for (const x of columns) pen.fillRect(x - 1, this.height + STRIP * marks.indexOf(mark) + 4, 2, STRIP - 4);
       }
-      if (!this.hidden.has(mark)) for (const place of places) pen.drawImage(image, (place >> 10) - 8, (place & 1023) - 8, 16, 16);
-      pen.fillStyle = color;
-      for (const x of columns) pen.fillRect(x - 1, this.height + STRIP * marks.indexOf(mark) + 4, 2, STRIP - 4);
     }
-    Object.assign(pen, { font: "600 14px system-ui, sans-serif", textAlign: "center", lineWidth: 4, lineJoin: "round", fillStyle: style.getPropertyValue("--ink"), strokeStyle: style.getPropertyValue("--card") });
-    for (const { left, right, median } of this.hidden.has("ok") ? [] : this.levels(width)) {
-      const y = this.y(median), label = [duration(median), (left + right) / 2, y > 26 ? y - 9 : y + 19];
-      pen.strokeText(...label);
-      pen.fillText(...label);
+    if (!this.hidden.has("ok")) this.#writeLevels(pen, width, style);
+  }
+
+  /** Returns the levels of all series in a plot of this width: {left, right, y, text, color}. The text has the median. */
+  levels(width) {
+    return this.series.flatMap(([client, points, color]) => levelsOf(points, ([began]) => this.part(began) * width).map(({ left, right, median }) =>
+      ({ left, right, y: this.y(median), text: `${client && `${client}: `}${duration(median)}`, color: client ? color : "--ink" })));
+  }
+
+  /** Writes the text of each level above it, or below it if there is no room. */
+  #writeLevels(pen, width, style) {
+    const levels = this.levels(width), written = [];
+    Object.assign(pen, { font: "600 14px system-ui, sans-serif", textAlign: "center", lineWidth: 4, lineJoin: "round", strokeStyle: style.getPropertyValue("--card") });
+    for (const { left, right, y: level, text, color } of levels) {
+      const isCovered = level < TEXT_PIXELS || levels.some((other) => other.left < right && other.right > left && other.y < level && other.y > level - TEXT_PIXELS);
+      const half = pen.measureText(text).width / 2, y = level + (isCovered ? 18 : -7);
+      const isFree = (x) => written.every((other) => Math.abs(other.y - y) > 14 || Math.abs(other.x - x) > other.half + half + 6);
+      const x = [(left + right) / 2, left + half, right - half].map((at) => Math.max(half, Math.min(width - half, at))).find(isFree);
+      if (x === undefined) continue;
+      written.push({ x, y, half });
+      pen.fillStyle = style.getPropertyValue(color);
+      pen.strokeText(text, x, y);
+      pen.fillText(text, x, y);
     }
   }
 

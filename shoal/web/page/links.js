@@ -23,7 +23,7 @@ export function siteHeads({ hosts, sites }, columns, isSmall) {
 }
 
 function residentsOf(site) {
-  return [site.hasMachine && "your machine", site.hasStore && "etcd"].filter(Boolean).join(", ");
+  return [site.hasMachine && "your machine", site.hasStore && "swarm's etcd"].filter(Boolean).join(", ");
 }
 
 /** Adds the load of both directions in bit/s, and the drops in a second. They are null if nothing was measured. */
@@ -79,7 +79,7 @@ function loadCell(way, load) {
 
 export function linkViews(page, { sites, links: all }) {
   if (!all.length || page.step) return nothing;
-  const sample = page.journal.between("load", page.moment - CURRENT_S, page.moment + CURRENT_S).findLast(({ value }) => value.from <= page.moment)?.value;
+  const sample = page.journal.between("load", page.moment - CURRENT_S, Infinity).findLast(({ value }) => value.from <= page.moment && value.until > page.moment - CURRENT_S)?.value;
   const loaded = all.map((link) => withLoad(link, sample)), weight = (link) => (link.isCut || link.isHit ? Infinity : link.loads[0] + link.loads[1]);
   const kept = new Set([...loaded].sort((a, b) => weight(b) - weight(a) || 0).slice(0, LINKS_MAX)), links = loaded.filter((link) => kept.has(link));
   const columns = [

@@ -5,7 +5,7 @@ import { Latency, MARKS, duration, medianOf } from "./latency.js";
 import { choice, packed } from "./parts.js";
 import { bitRate, callsOf, periodOf, periodsOf, stepsOf, subjectsOf, totalsIn } from "./series.js";
 import { figure, groupedBy } from "./swarm.js";
-import { icon, latencyRows } from "./system.js";
+import { icon, latencyRows, stepRow } from "./system.js";
 import { faultBars } from "./timeline.js";
 
 const THROUGHPUT_HEIGHT = 120, DROPS_HEIGHT = 60, CALLS_HEIGHT = 130, TOP = 9, WIDTH = 1000;
@@ -58,7 +58,7 @@ const countOf = (points) => Math.round(points.reduce((sum, point) => sum + (poin
 /** Renders the figures of each period between the beginnings and ends of faults. */
 function periodTable({ axis, steps, clock, end }, subject, points, isTimed) {
   const periods = periodsOf(axis.begin, end, axis.faults, SHORTEST_PERIOD_S).slice(-PERIODS_MAX), ways = subject?.ways ?? [];
-  const heads = ["Period", "Faults", ...ways, ...(subject ? ["Drops"] : []), ...(points.length ? ["Calls", "Failed", "Median"] : [])];
+  const heads = ["Period", "Faults", ...ways, ...(subject ? ["Drops"] : []), ...(points.length ? ["Calls", points.some((point) => point[2] === "unknown") ? "Failed or unknown" : "Failed", "Median"] : [])];
   const byPeriod = groupedBy(points, ([began, latency, mark]) => periodOf(periods, began, mark === "ok" ? began : began + (latency ?? NO_REPLY_S)));
   const row = (period) => {
     const totals = totalsIn(steps, period, periods), some = byPeriod.get(period) ?? [];
@@ -115,9 +115,10 @@ export class Plots {
     return html`<div class="controls"><h2 id="plots" tabindex="-1">Plots</h2>${subject ? this.#subjectChoice(page, subjects) : nothing}
         ${about.run || !subject ? nothing : choice("over", WINDOWS, this.window, (seconds) => this.#set(page, { window: seconds }))}</div>
       ${subject ? html`<div class="chart">
-          ${faults.length ? packed(faults, FAULT_ROWS_MAX).map((bars, n) => html`<span class="soft">${n ? "" : "Faults"}</span><div class="track">${bars.map((bar) => axis.bar(bar.from, bar.until, bar.look, bar.number, bar.text))}</div>`) : nothing}
+          ${faults.length ? packed(faults, FAULT_ROWS_MAX).map((bars, n) => html`<span class="soft">${n ? "" : "Faults"}</span><div class="track">${bars.map((bar) => axis.bar(bar.from, bar.until, bar.look, bar.number, bar.text))}</div>`) : stepRow(axis, about.run?.result.steps ?? [])}
           ${loadRows(view, subject)} ${about.run && !ofRun.length ? nothing : this.#callRows(page, view, points, ofRun)} ${axis.ticks()}</div>
-        ${periodTable(view, subject, points, isTimed)}`
+        ${periodTable(view, subject, points, isTimed)}
+        ${about.run?.result.world === "guest kernel" ? html`<p class="soft">The guest kernel is polled rarely, so throughput and drops are means over up to 30 seconds, also across the edges of faults.</p>` : nothing}`
       : html`<p class="soft">When containers talk to each other, or a port is published, their throughput and drops are plotted here.</p>`}`;
   }
 

@@ -57,6 +57,12 @@ export function latencyRows(latency, axis, label, clock) {
       @pointermove=${point} @pointerdown=${point} @pointerleave=${(event) => event.pointerType === "mouse" && showTip(event, "")}></canvas><p class="tip" hidden></p></div>`;
 }
 
+/** Renders the steps of a run without faults, if they are few. They may explain a change in a plot. */
+export function stepRow(axis, steps) {
+  const bar = ({ began, what }, n) => axis.bar(began, steps[n + 1]?.began ?? axis.end, "step", "", what);
+  return steps.length && steps.length <= OPEN_MAX ? axis.row("steps", steps.map(bar)) : nothing;
+}
+
 /** Draws the canvases whose points, size, colours or outcomes have changed. */
 export function drawLatencies() {
   for (const canvas of document.querySelectorAll(".area canvas")) canvas.latency.draw(canvas);
@@ -111,6 +117,7 @@ export class SystemView {
         ${order.map((mark) => html`<label class=${MARKS[mark].isAlarm || (mark === "failed" && !hasAlarm) ? "alarm" : ""}><input type="checkbox" checked @change=${toggle(mark)}>${icon(mark)} ${count(mark)}</label>`)}</div>
       <div class="chart">
         ${latencyRows(latency, axis, `The latency of ${counted(points.length - of("doubled").length, noun)} over time, on a log scale: ${order.map(count).join(", ")}`)}
+        ${isMinor || this.system.faults.length ? nothing : stepRow(axis, this.result.steps)}
         ${outages.length ? axis.row(`no ${noun}`, outages.map((outage) => axis.bar(outage[0], outage[1], "no", "∅", gap(outage)))) : nothing}
         ${slow.length ? axis.row("slow", slow.map((silence) => axis.bar(silence[0], silence[1], "unseen", "…", gap(silence)))) : nothing}
         ${axis.ticks()}</div>
