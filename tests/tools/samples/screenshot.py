@@ -28,7 +28,7 @@ def live_page() -> None:
         )
         expect(headline(page)).to_contain_text("node-3")
         page.wait_for_timeout(TRAFFIC_MS)
-        page.screenshot(path=FOLDER / "page.png")
+        page.screenshot(path=FOLDER / "page.png", full_page=True)
 
 
 def plots() -> None:
