@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
+from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
 
@@ -13,6 +14,7 @@ import click
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.packet_trace import CONNECT_S, PacketPath, capture_during, path_of_probe, split_destination
 from shoal.cluster.capture.hops import Role
+from shoal.cluster.capture.links import describe_link
 from shoal.cluster.capture.probe import Probe
 from shoal.cluster.connections import connect_node
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry
@@ -42,15 +44,19 @@ def trace_from_machine(cluster: Cluster, destination: str) -> PacketPath:
     config = asyncio.run(_find_host(cluster, target)).config
     lan_address = config.lan_address.partition("/")[0]
     probe = Probe(config.name, UPLINK, parse_ip(lan_address), parse_ip(lan_address), target[1])
-    sender = MachineSender("your machine", f"relay: {destination} leads to {lan_address}:{port}")
+    route, unseen_s = f"relay: {destination} leads to {lan_address}:{port}", 0.0
+    if (topology := cluster.topology) and (site := topology.site_of(config.name)) != topology.machine_site:
+        route += f"; before this, {describe_link(topology.link_between(topology.machine_site, site))}"
+        unseen_s = topology.round_trip_s(topology.machine_site, site)
+    sender = MachineSender("your machine", route)
     wait_s = ANSWER_WAIT_S + request_allowance_s(cluster.topology)
     capture, _ = asyncio.run(capture_during(cluster, partial(_connect, target, wait_s)))
     path = path_of_probe(capture, sender, probe, 0, "")
     replies = {hop.packet.role for hop in path.steps if (hop.sandbox, hop.point.stage) == (UPLINK, "deliver")}
-    if Role.ACCEPTS in replies:
-        return path
-    is_refused = not replies.isdisjoint((Role.RESETS, Role.REPORTS_ERROR))
-    return path_of_probe(capture, sender, probe, 1, "Connection refused" if is_refused else "no answer")
+    if Role.ACCEPTS not in replies:
+        is_refused = not replies.isdisjoint((Role.RESETS, Role.REPORTS_ERROR))
+        path = path_of_probe(capture, sender, probe, 1, "Connection refused" if is_refused else "no answer")
+    return replace(path, unseen_s=unseen_s)
 
 
 async def _find_host(cluster: Cluster, target: tuple[str, int]) -> NodeEntry:

@@ -18,7 +18,7 @@ from shoal.cli.node_calls import check_node_running
 from shoal.cluster.capture.alignment import in_causal_order, put_on_one_clock
 from shoal.cluster.capture.blame import Blame, NodeFault, blame_faults
 from shoal.cluster.capture.connection import follow_connection
-from shoal.cluster.capture.hops import HOST, Hop
+from shoal.cluster.capture.hops import HOST, Hop, Role
 from shoal.cluster.capture.links import Route, blame_links, count_link_drops, describe_crossing
 from shoal.cluster.capture.paths import PathBuilder
 from shoal.cluster.capture.probe import PING_BYTES, Probe, address_resolution, describe_unanswered_arp
@@ -86,6 +86,16 @@ class PacketPath:
     """A sentence for each place at which the path breaks off."""
     is_ambiguous: bool = False
     """Whether another call of the container cannot be told from the traced one."""
+    unseen_s: float = 0.0
+    """The round trip from the sender to the first step, if a link between sites lies there."""
+
+    @property
+    def round_trip_s(self) -> float:
+        """The time from the first packet to its answer. The steps go on, with the end of the handshake."""
+        if not self.steps:
+            return 0.0
+        accepting = [step for step in self.steps if self.answered and step.packet.role is Role.ACCEPTS]
+        return self.unseen_s + ((accepting or self.steps)[-1].at_ns - self.steps[0].at_ns) / NANOSECONDS
 
 
 def trace(cluster: Cluster, entry: NodeEntry, container: str, destination: str) -> PacketPath:

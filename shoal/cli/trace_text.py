@@ -67,7 +67,7 @@ def format_path_summary(walk: PacketPath) -> str:
         what = "refused"
     else:
         what = "no answer"
-    took_ms = (walk.steps[-1].at_ns - walk.steps[0].at_ns) / 1e6 if walk.steps else 0.0
+    took_ms = 1000 * walk.round_trip_s
     is_timed = took_ms and not walk.missed and (walk.answered or walk.refused)
     return f"{' > '.join(places)}: {what}" + (f", {took_ms:.1f} ms" if is_timed else "")
 

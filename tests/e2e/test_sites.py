@@ -53,6 +53,28 @@ def test_a_simulated_cluster_keeps_its_sites(user, tmp_path):
     assert round_trip_ms(user) == pytest.approx(80, abs=2)
 
 
+def traced_ms(told):
+    return float(re.search(r": (?:answered|refused), ([\d.]+) ms", told)[1])
+
+
+def test_a_traced_connection_is_answered_after_one_round_trip(user, tmp_path):
+    user(f"shoal up -d --simulated --sites {write_sites(tmp_path, 'a.yaml')}; {CONTAINERS}; shoal wait 1s")
+    round_trip_ms(user)
+    for destination in ("web", "web:80", "web:81 || true"):
+        assert traced_ms(user(f"shoal trace node-1/probe {destination}")) == pytest.approx(80, abs=2)
+
+
+@pytest.mark.long
+def test_a_trace_from_the_machine_includes_its_link(user, tmp_path):
+    sites = write_sites(tmp_path, "a.yaml", "{home: 0, eu: 1, us: 1}", "round_trip: 200ms")
+    user(f"shoal up -d --sites {sites}")
+    user("docker service create -q --name web -p 24180:80 --constraint node.labels.site==us nginx 2>&1")
+    user("curl -s --retry 20 --retry-all-errors --retry-delay 1 localhost:24180")
+    told = user("shoal trace localhost:24180")
+    assert "link from home to eu, 100ms" in told
+    assert 395 <= traced_ms(told) < 490
+
+
 @pytest.mark.long
 def test_a_live_cluster_changes_its_sites_only_while_it_is_stopped(user, tmp_path):
     more = write_sites(tmp_path, "more.yaml", "{eu: 1, us: 2}", "round_trip: 200ms")

@@ -36,7 +36,11 @@ def describe_crossing(hop: Hop, nodes: Mapping[str, str], topology: Topology | N
     route = topology.site_of(hop.node), topology.site_of(nodes.get(hop.point.outer.destination, ""))
     if not all(route) or route[0] == route[1]:
         return ""
-    link = topology.link_between(*route)
+    return describe_link(topology.link_between(*route))
+
+
+def describe_link(link: Link) -> str:
+    """Name one direction of a link, with its mean delay."""
     return f"link {link.route}, {span(link.delay_s)}"
 
 
