@@ -1,4 +1,4 @@
-"""Reads a table of round trips in CSV, as spreadsheets and the latency pages of clouds write it."""
+"""Reads a table of round trips in CSV or Markdown, as spreadsheets and the pages of clouds write it."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import csv
 import re
 from dataclasses import dataclass
 from difflib import get_close_matches
+from itertools import takewhile
 from statistics import fmean
 
 from shoal.node.chaos.durations import span
@@ -18,6 +19,8 @@ _TIME = re.compile(r"([0-9]{1,9}(?:[.,][0-9]*)?|[.,][0-9]+) ?(|ms|s|us)")
 _UNITS_S = {"": 1e-3, "ms": 1e-3, "s": 1.0, "us": 1e-6}
 _WITH_CODE = re.compile(r".*\) ?([\w-]+)")
 """A heading such as "Africa (Cape Town) af-south-1"."""
+_MARKDOWN_RULE = re.compile(r"\|?:?-+:?(?:\|:?-+:?)+\|?")
+"""The line below the headings of a table in Markdown, without its spaces."""
 
 
 class TableError(ValueError):
@@ -40,7 +43,7 @@ class RoundTripTable:
     def __init__(self, name: str, text: str) -> None:
         self._name = name
         try:
-            rows = max((_split_rows(text, delimiter) for delimiter in DELIMITERS), key=len)
+            rows = _split_markdown(text) or max((_split_rows(text, mark) for mark in DELIMITERS), key=len)
         except csv.Error as error:
             raise TableError(f"{name} is not CSV: {error}") from None
         if len(rows) < 2:
@@ -135,6 +138,21 @@ def _split_rows(text: str, delimiter: str) -> list[_Row]:
         if is_part and cells[0].lower() != "sep=":
             rows.append(_Row(number, cells))
     return rows
+
+
+def _split_markdown(text: str) -> list[_Row]:
+    """Return the rows of the first table in Markdown, if there is one. Their numbers are those of lines."""
+    lines = [*enumerate(text.splitlines(), 1)]
+    for place in range(1, len(lines)):
+        if _MARKDOWN_RULE.fullmatch("".join(lines[place][1].split())):
+            body = takewhile(lambda line: "|" in line[1], lines[place + 1 :])
+            return [_Row(number, _markdown_cells(line)) for number, line in (lines[place - 1], *body)]
+    return []
+
+
+def _markdown_cells(line: str) -> list[str]:
+    inner = line.strip().removeprefix("|").removesuffix("|")
+    return [" ".join(cell.split()).strip("*`") for cell in inner.split("|")]
 
 
 def _identity(name: str) -> str:

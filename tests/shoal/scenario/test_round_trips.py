@@ -72,8 +72,11 @@ def test_every_dialect_gives_the_same_round_trips(tmp_path):
         ",us\neu,0.08 s\n",
         ",Europe (Paris) eu,us\nEurope (Paris) eu,2,80\nUS East (Ohio) us,80,2\n",
         ", eu , us ,,\n eu , - , 80 ,,\n",
+        "Latency\n\n| Mean, in ms | eu | us |\n| --- | :-: | --: |\n| **eu** | | 80 |\n| **us** | 80 | |\n",
+        "| | `eu` | `us` |\n|-|-|-|\n| `eu` | | 80 |\n",
+        "ms | eu | us\n--- | --- | ---\nus | 80 |\n",
     ],
-    ids=["asymmetric", "no corner", "short rows", "not square", "codes", "padded"],
+    ids=["asymmetric", "no corner", "short rows", "not square", "codes", "padded", "bold", "code", "open"],
 )
 def test_tables_of_other_shapes(tmp_path, table):
     topology = read(tmp_path, table, "sites: {eu: 1, us: 1}\n")
