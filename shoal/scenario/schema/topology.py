@@ -198,6 +198,8 @@ def _link_fields_of(entry: ScenarioLink, key: Key) -> dict[str, Any]:
     given |= {
         name: int(size) for name, size in (("queue_bytes", queue), ("mtu", entry.mtu)) if size is not None
     }
+    if given.get("bits_per_s") == 0:
+        given.setdefault("queue_bytes", 0)
     if not given:
         raise InvalidSites(
             key, "it does nothing: add round_trip, delay, jitter, loss, bandwidth, queue or mtu"

@@ -61,6 +61,12 @@ def test_later_links_refine_earlier_ones():
     assert (back.delay_s, back.loss, back.bits_per_s, back.mtu) == (0.05, 0, 1e7, 1400)
 
 
+def test_taking_back_a_bandwidth_takes_back_its_queue():
+    links = "links: [{delay: 1ms, bandwidth: 1mbit, queue: 64kb}, {from: us, bandwidth: 0}]"
+    limits = [(link.bits_per_s, link.queue_bytes) for link in topology_of(parse(TWO + links)).links]
+    assert limits == [(1e6, 64 << 10), (0, 0)]
+
+
 @pytest.mark.parametrize(
     ("text", "error"),
     [
