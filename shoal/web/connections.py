@@ -13,9 +13,11 @@ from msgspec.structs import replace
 from shoal.cluster.capture.connection import Connection, begins_connection
 from shoal.cluster.capture.hops import HOST, Hop, Role
 from shoal.cluster.capture.reasons import explain_hop
+from shoal.node.internet.uplink import NAME as UPLINK
 from shoal.node.model.address import format_ip, format_mac, join_address_and_port
 from shoal.node.model.capture import Outer
 from shoal.node.swarm.address_book import LAN
+from shoal.node.topology import REAL_MACHINE
 from shoal.node.wire import ip, ipv4
 from shoal.scenario.worlds.packets import describe_layers
 from shoal.web.calls import EPHEMERAL_FROM
@@ -62,7 +64,7 @@ class ConnectionDescriber:
         first, last = connection.request[0], connection.parts[-1]
         protocol, _, (_, port) = first.original_flow
         what = {ipv4.PROTOCOL_TCP: f"TCP {port}", ipv4.PROTOCOL_UDP: f"UDP {port}"}.get(protocol, "ping")
-        caller = "your machine" if first.decision and not first.decision.before else _name_at(first)
+        caller = REAL_MACHINE if _is_call_of_machine(first) else _name_at(first)
         if not _is_opening(first):
             one, other = sorted((caller, self._callee(last)))
             what = (
@@ -197,6 +199,12 @@ def _is_opening(hop: Hop) -> bool:
     if protocol == ipv4.PROTOCOL_UDP:
         return begins_connection(hop) and not source_port < EPHEMERAL_FROM <= port
     return hop.packet.role is Role.OPENS
+
+
+def _is_call_of_machine(hop: Hop) -> bool:
+    """Whether the user's machine has begun a connection. The internet shares its uplink, but begins none."""
+    is_proxied_by_older_node = hop.decision is not None and not hop.decision.before
+    return is_proxied_by_older_node or (hop.sandbox == UPLINK and _is_opening(hop))
 
 
 def _name_at(hop: Hop) -> str:

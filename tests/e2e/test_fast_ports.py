@@ -209,4 +209,4 @@ def test_a_trace_from_the_shell_shows_the_mesh_and_the_fault_that_stops_it(up):
     )
     with up.fault("partition --container far"):
         done = shoal("trace", target, "--name", up.name)
-    assert (done.returncode, "partition" in done.stdout) == (1, True), done.stdout
+    assert (done.returncode, "LOST to fault" in done.stdout) == (1, True), done.stdout

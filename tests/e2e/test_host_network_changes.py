@@ -207,7 +207,7 @@ def test_a_rule_that_spares_the_real_machine_is_named(cluster):
     cluster("on node-3 run -d --network host alpine httpd -f -p 18433 -h /etc")
     cluster(f"{words}{rule('input', 'udp dport 4789 drop')}; soon {fetch}")
     assert "your own machine" not in str(nodes(cluster)[2])
-    cluster(f"{words}{rule('input', 'tcp dport 18433 drop')}; {fetch}")
+    cluster(f"{words}{rule('input', 'iifname eth0 tcp dport 18433 drop')}; {fetch}")
     assert "your own machine reaches programs of the host network without passing it" in str(
         nodes(cluster)[2]
     )

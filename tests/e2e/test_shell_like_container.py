@@ -28,7 +28,7 @@ FAULTS = {
     "mtu 1200 --on node-1": "tcp outcome",
     "partition --port {port}": "tcp outcome",
     "partition --port {port} --reject": "tcp outcome",
-    "partition node-1 --plane cable": "tcp outcome",
+    "partition --container {server}": "tcp outcome",
     "ports --on node-1": "tcp outcome",
     "ports --on node-1 --reject": "tcp outcome",
 }

@@ -125,7 +125,7 @@ def test_a_spark_shows_its_headers_and_packets_are_saved(page: Page, sh: Termina
     assert_accessible(page)
 
 
-def test_a_call_from_this_machine_is_followed_through_the_proxy(page: Page, sh: Terminal) -> None:
+def test_a_call_from_this_machine_is_followed_through_the_hosts_nat(page: Page, sh: Terminal) -> None:
     sh("docker run -d --name shop -p 80 nginx")
     page.get_by_role("button", name=re.compile("^app ")).click()
     expect(page.get_by_role("button", name="probe → db, ping ✓ answered").first).to_be_visible()
@@ -133,7 +133,7 @@ def test_a_call_from_this_machine_is_followed_through_the_proxy(page: Page, sh: 
         "curl -s --noproxy '*' --retry 5 --retry-all-errors 127.0.0.1:$(docker port shop | sed -n '1s/.*://p')"
     )
     page.get_by_role("button", name="your machine → shop, TCP 80 ✓ answered").click()
-    expect(page.get_by_role("region", name="Path")).to_contain_text("docker-proxy: it relays")
+    expect(page.get_by_role("region", name="Path")).to_contain_text("DNAT rule of port")
     button(page, "Close").click()
     expect(page.get_by_role("banner")).to_contain_text("live")
     sh("docker rm -f shop")

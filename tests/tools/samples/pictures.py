@@ -33,7 +33,9 @@ docker run -d --name backup --network app networkstatic/iperf3 -c store -t 100 -
 docker run -d --network app alpine sh -c 'while :; do timeout 2 wget -qO /dev/null web; done'"""
 SENTINEL = "shoal play examples/gallery/sentinel/master-cut-off.yaml --report run.html || test $? = 1"
 SHOP = "cd examples/buggy-shop; shoal try compose.yaml --report try.html -- pytest tests/ || test $? = 1"
+ETCD = "shoal play examples/sites/etcd.yaml --report run.html"
 PICTURES = {
+    FOLDER / "regions.png": Script((ETCD, f"{SCREENSHOT} regions")),
     FOLDER / "finding.png": Script((SHOP, f"{SCREENSHOT} finding")),
     FOLDER / "page.png": Script((CLUSTER, f"{SCREENSHOT} page")),
     FOLDER / "plots.png": Script((SITES, f"{SCREENSHOT} plots")),

@@ -51,6 +51,12 @@ def report() -> None:
         page.screenshot(path=FOLDER / "report.png", clip=shown)
 
 
+def regions() -> None:
+    with opened(Path("run.html").resolve().as_uri()) as page:
+        page.set_viewport_size({"width": REPORT_WIDTH, "height": 2000})
+        page.get_by_role("group", name="Writes").first.screenshot(path=FOLDER / "regions.png")
+
+
 def finding() -> None:
     with opened(Path("try.html").resolve().as_uri()) as page:
         page.set_viewport_size({"width": REPORT_WIDTH, "height": 3000})
@@ -64,4 +70,6 @@ def finding() -> None:
 
 
 if __name__ == "__main__":
-    {"page": live_page, "plots": plots, "report": report, "finding": finding}[sys.argv[1]]()
+    {"page": live_page, "plots": plots, "report": report, "regions": regions, "finding": finding}[
+        sys.argv[1]
+    ]()
