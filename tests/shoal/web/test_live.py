@@ -132,7 +132,7 @@ def test_a_call_from_this_machine_is_followed_through_the_hosts_nat(page: Page, 
     sh(
         "curl -s --noproxy '*' --retry 5 --retry-all-errors 127.0.0.1:$(docker port shop | sed -n '1s/.*://p')"
     )
-    page.get_by_role("button", name="your machine → shop, TCP 80 ✓ answered").click()
+    page.get_by_role("button", name=re.compile(r"your machine → shop, TCP \d+ ✓ answered")).click()
     expect(page.get_by_role("region", name="Path")).to_contain_text("DNAT rule of port")
     button(page, "Close").click()
     expect(page.get_by_role("banner")).to_contain_text("live")

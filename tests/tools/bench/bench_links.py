@@ -6,6 +6,7 @@ import json
 import statistics
 import tempfile
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -97,11 +98,10 @@ def rates() -> Iterator[Ways]:
 
     def transfer(rate_mbit: int, connections: int) -> Figures:
         name = f"mbit{rate_mbit}"
-        return {
-            "measured": received_mbit(near, far[name], name, connections),
-            "table": rate_mbit * SEGMENT_BYTES / 1500,
-            "tbf": over_tbf(first, second, rate_mbit, connections),
-        }
+        with ThreadPoolExecutor(1) as pool:  # both mostly wait
+            tbf = pool.submit(over_tbf, first, second, rate_mbit, connections)
+            measured = received_mbit(near, far[name], name, connections)
+        return {"measured": measured, "table": rate_mbit * SEGMENT_BYTES / 1500, "tbf": tbf.result()}
 
     links = {
         f"mbit{rate}": {"round_trip": f"{ROUND_TRIP_WITH_RATE_MS}ms", "bandwidth": f"{rate}mbit"}
@@ -142,7 +142,7 @@ baseline, that is the figure of the topology: the round trip, or the bandwidth l
 VXLAN. Under jitter, 100 clients of redis-benchmark cross a link of {ROUND_TRIP_WITH_JITTER_MS} ms,
 with a jitter of {JITTER_MS} ms in each direction. iperf3 sends with Reno over links
 of {ROUND_TRIP_WITH_RATE_MS} ms, and the rate is that of {TRANSFER_S} s after the first {WARM_UP_S} s.
-`tbf` is the kernel's own limit on a veth pair, which has no delay.
+`tbf` is the kernel's own limit on a veth pair, which has no delay, and runs at the same time.
 """,
     (
         Benchmark("link-delay", round_trips, _PING_ROWS),
