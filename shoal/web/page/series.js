@@ -3,6 +3,7 @@ import { subjectKey } from "./sites.js";
 
 const UNITS = ["bit/s", "kbit/s", "Mbit/s", "Gbit/s"];
 const NOTICED_S = 0.3; // a poll shows a fault up to so much later than its first drops
+const BEFORE_FAULT_S = 10;
 
 export function bitRate(rate) {
   const rounded = Number(rate.toPrecision(3)), power = Math.max(0, Math.min(UNITS.length - 1, Math.floor(Math.log10(rounded) / 3)));
@@ -51,11 +52,16 @@ export function callsOf(groups, subject, origin) {
     .flatMap(({ count, points }) => points.map(([began, ...rest]) => [began - origin, ...rest, count / points.length]));
 }
 
-/** Splits a span of time wherever a fault begins or ends: {from, until, faults}. Slivers are left out. */
+/** Splits a span of time wherever a fault begins or ends: {from, until, faults}. Slivers are left out.
+ * The end of a long calm is a period of its own, because the load of minutes ago is no measure for the fault that follows. */
 export function periodsOf(begin, end, faults, shortest) {
   const edges = [begin, ...faults.flatMap((fault) => [fault.from, fault.until]).filter((at) => at > begin && at < end).sort((a, b) => a - b), end];
   return edges.slice(1).map((until, n) => ({ from: edges[n], until })).filter(({ from, until }) => until - from >= shortest)
-    .map(({ from, until }) => ({ from, until, faults: faults.filter((fault) => fault.from <= from && fault.until >= until) }));
+    .map(({ from, until }) => ({ from, until, faults: faults.filter((fault) => fault.from <= from && fault.until >= until) }))
+    .flatMap((period) => {
+      const isLongCalm = !period.faults.length && period.until < end && period.until - period.from > 2 * BEFORE_FAULT_S, edge = period.until - BEFORE_FAULT_S;
+      return isLongCalm ? [{ ...period, until: edge }, { ...period, from: edge }] : [period];
+    });
 }
 
 /** Returns the period to which a span of time counts. Across an edge, that is the one with more faults: they are the likely cause. */

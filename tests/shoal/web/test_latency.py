@@ -40,3 +40,13 @@ def test_each_client_has_its_levels_when_the_leader_moves(node_js: str) -> None:
 
 def test_equal_clients_share_their_levels(node_js: str) -> None:
     assert texts_of(node_js, {"eu": (0.08, 0.34), "us": (0.08, 0.34)})[0] == ["80 ms", "340 ms"]
+
+
+@pytest.mark.parametrize(("fault_at", "edges"), [(15, [0, 15, 20]), (100, [0, 90, 100, 105])])
+def test_the_seconds_before_a_fault_have_their_own_row_after_a_long_calm(node_js, fault_at, edges) -> None:
+    program = f"""
+    import {{ periodsOf }} from "./series.js";
+    console.log(periodsOf(0, 200, [{{ from: {fault_at}, until: {fault_at + 5} }}], 0.5).map((one) => one.from));
+    """
+    command = [node_js, "--input-type=module", "-e", program]
+    assert json.loads(subprocess.check_output(command, cwd=FOLDER, text=True)) == edges
