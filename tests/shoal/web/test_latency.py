@@ -46,7 +46,8 @@ def test_equal_clients_share_their_levels(node_js: str) -> None:
 def test_the_seconds_before_a_fault_have_their_own_row_after_a_long_calm(node_js, fault_at, edges) -> None:
     program = f"""
     import {{ periodsOf }} from "./series.js";
-    console.log(periodsOf(0, 200, [{{ from: {fault_at}, until: {fault_at + 5} }}], 0.5).map((one) => one.from));
+    const fault = {{ from: {fault_at}, until: {fault_at + 5} }};
+    console.log(periodsOf(0, 200, [fault], 0.5).map((period) => period.from));
     """
     command = [node_js, "--input-type=module", "-e", program]
     assert json.loads(subprocess.check_output(command, cwd=FOLDER, text=True)) == edges
