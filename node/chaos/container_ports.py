@@ -26,6 +26,7 @@ from ..datapath.switchboard import Switchboard
 from ..interfaces import Clock, Timer
 from ..model.container import ContainerRecord
 from ..wire.super_frame import segment_count
+from .calls.outside import LoopbackPort, OutsideCallers
 from .calls.tracker import CallTracker
 from .connections import PacketConntrackState
 from .delay_line import DelayedCallbackQueue
@@ -76,6 +77,7 @@ class ContainerFaultInterceptor:
         self.calls = CallTracker(
             self._clock, self._places, self._senders, self._inject_frame, self._on_following_changed
         )
+        self.outside_callers = OutsideCallers(self.calls, self._places, self._board.counters, self._send_on)
         self._follows_calls = self._has_packet_faults = False
         self._end: Timer | None = None
         self._faulted_ports: frozenset[str] = frozenset()
@@ -143,6 +145,19 @@ class ContainerFaultInterceptor:
         place = self._ends.containers_at_port(port, frame, is_outgoing=is_outgoing)
         if not place.names:
             return False
+        if is_outgoing and self._follows_calls and self.outside_callers.holds(place, port, frame):
+            return True
+        return self._apply_faults(place, port, frame, is_outgoing=is_outgoing)
+
+    def _send_on(self, place: ContainerLocation, port: Port, frame: bytes) -> None:
+        """Forward a container's frame that was held until its process was known."""
+        before = self._senders.current
+        if not self._apply_faults(place, port, frame, is_outgoing=True):
+            resume_forwarding_frame(self._board, port, frame, self._now(), is_outgoing=True)
+        self._senders.current = before
+
+    def _apply_faults(self, place: ContainerLocation, port: Port, frame: bytes, *, is_outgoing: bool) -> bool:
+        """Apply the faults of calls and of packets, and return whether they take care of the frame."""
         if is_outgoing and self._show_to_calls(place, port, frame, is_outgoing=True):
             return True
         if self._apply_packet_faults(place, port, frame, is_outgoing=is_outgoing):
@@ -160,6 +175,9 @@ class ContainerFaultInterceptor:
 
     def _inject_frame(self, port: Port, frame: bytes, is_outgoing: bool, is_reset: bool) -> None:
         """Forward a frame that a fault of calls has made. Data that leaves is subject to the other faults."""
+        if isinstance(port, LoopbackPort):
+            port.deliver(frame, self._now())
+            return
         self._board.counters.copies += 1
         before, self._senders.current = self._senders.current, REFUSAL
         place = self._places.find_by_port(port.name) if is_outgoing and not is_reset else None

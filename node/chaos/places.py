@@ -83,6 +83,14 @@ class ContainerLocator:
         place = self._ports.get(port)
         return None if place is None else self._with_containers_sharing_namespace(place)
 
+    def find_by_owner(self, owner: str) -> ContainerLocation:
+        """Return the local containers in the network namespace of the container with this id."""
+        self._rebuild_if_stale()
+        if (record := self._caches["local"].view.containers.get(owner)) is None:
+            return NO_PLACE
+        place = ContainerLocation(_selectable_container_names([record]), self._node, owner=owner)
+        return self._with_containers_sharing_namespace(place)
+
     def find_host_network_containers(self) -> ContainerLocation:
         """Return one ContainerLocation that stands for all local containers with `--network host`.
 

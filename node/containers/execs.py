@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import itertools
 import random
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field
+from functools import partial
+from typing import TypeAlias
 
 import msgspec
 
@@ -56,6 +58,11 @@ class ExecTerminal:
         self._task.close_stdin()
 
 
+StartProcess: TypeAlias = Callable[
+    [ContainerRecord, ExecSpec, Callable[[], Awaitable[Task]]], Awaitable[Task]
+]
+
+
 @dataclass(eq=False, repr=False)
 class ContainerExecManager:
     """Creates and starts exec instances, and keeps their exit codes."""
@@ -71,6 +78,10 @@ class ContainerExecManager:
     """The ids of the containers that have execs. Eviction checks these instead of scanning every exec."""
     _running: dict[str, Task] = field(init=False, default_factory=dict)
     _consoles: dict[str, Console] = field(init=False, default_factory=dict)
+
+    def __post_init__(self) -> None:
+        self.start_process: StartProcess = lambda _container, _spec, start: start()
+        """Calls its last argument to start an exec's process. A live node puts its own work around that."""
 
     def find(self, identity: str) -> ExecRecord:
         """Find an exec instance by id. Raises NotFound."""
@@ -146,7 +157,8 @@ class ContainerExecManager:
         self._supervisor.emit(container, f"exec_start: {spec.command_line}", execID=identity)
         self._update_record(identity, running=True)  # set before awaiting, to reject a concurrent start
         try:
-            task = await main.exec(spec, await _resolve_user(container, main, spec), console)
+            user = await _resolve_user(container, main, spec)
+            task = await self.start_process(container, spec, partial(main.exec, spec, user, console))
         except NodeError as error:
             del self._consoles[identity]
             self._update_record(identity, running=False, exit_code=exit_code_for_start_error(error))

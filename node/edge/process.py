@@ -51,6 +51,7 @@ from .images.content import DiskImageStorage
 from .link_queues import open_link_queues
 from .oci.host_files import EmulatedHostFileProvider
 from .oci.runtime import CrunRuntime
+from .outside_processes import OutsideProcesses
 from .real_machine.forwarders import LanForwarders
 from .sockets.address_discovery import wait_for_address_change
 from .sockets.host_ports import MachinePortPublisher
@@ -222,6 +223,7 @@ async def _start_node_components(
     _connect_measurements(agent, underlay)
     parts.push_async_callback(telemetry.close)
     reports = parts.enter_context(closing(CallReportSender(config.directory, agent.container_faults.calls)))
+    parts.enter_context(closing(OutsideProcesses(agent)))
     parts.push_async_callback(lambda: agent.stop(grace_s_max=stop.grace_s_max))
     runtime.host_files = EmulatedHostFileProvider(
         config.name, lambda: agent.backend.system.node_info().id, agent.api_for

@@ -16,6 +16,9 @@ _BASE36 = "0123456789abcdefghijklmnopqrstuvwxyz"
 NAME_PATTERN = "[a-zA-Z0-9][a-zA-Z0-9_.-]"
 """The character classes for container and volume names: one for the first character, one for the rest."""
 
+OUTSIDE_VARIABLE, OUTSIDE_VALUE = "SHOAL_CALLER", "outside"
+OUTSIDE_SETTING = f"{OUTSIDE_VARIABLE}={OUTSIDE_VALUE}"
+"""In the environment of a container or an exec, this makes its calls count as calls from outside."""
 ALIAS_LABEL = "shoal.alias"
 """The label with a second name of a container or a network. Reverse lookups answer with that one."""
 

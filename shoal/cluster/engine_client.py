@@ -230,11 +230,15 @@ class EngineClient:
         command: Sequence[str],
         timeout_s: float | None,
         received: bytearray | None = None,
+        environment: Sequence[str] = (),
     ) -> Outcome:
         """Run a command as `docker exec` does; return its exit code and output, also split by stream."""
         return _run_without_event_loop(
             engine_api.execute(
-                self._make_send_function(timeout_s or self._program_s, received), container, command
+                self._make_send_function(timeout_s or self._program_s, received),
+                container,
+                command,
+                environment,
             )
         )
 

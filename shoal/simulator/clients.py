@@ -48,9 +48,11 @@ class SimulatedDockerClient:
         command: tuple[str, ...],
         timeout_s: float = TIMEOUT_S,
         received: bytearray | None = None,
+        environment: tuple[str, ...] = (),
     ) -> Outcome:
         send = partial(self._send_api_request, node, received=received)
-        return await self._run_on_node(node, engine_api.execute(send, container, command), timeout_s)
+        executing = engine_api.execute(send, container, command, environment)
+        return await self._run_on_node(node, executing, timeout_s)
 
     async def start_interactive_exec(
         self, node: str, container: str, command: tuple[str, ...]

@@ -118,8 +118,11 @@ class SimulatedTestbed(WorldListener):
         command: tuple[str, ...],
         timeout_s: float = TIMEOUT_S,
         received: bytearray | None = None,
+        environment: tuple[str, ...] = (),
     ) -> Outcome:
-        return await self.clients.exec_in_container(node, container, command, timeout_s, received)
+        return await self.clients.exec_in_container(
+            node, container, command, timeout_s, received, environment
+        )
 
     async def start_interactive_exec(
         self, node: str, container: str, command: tuple[str, ...]

@@ -1,7 +1,8 @@
 """Finds the connection of each frame at a container's port, and decides which connections are followed.
 
-A connection is followed at its caller's port, or at its callee's if no container has opened it. The tracker
-sees frames as the container does: before other faults if they leave, and after them if they arrive.
+A connection is followed at its caller's port, or at its callee's if it comes from outside: no container has
+opened it, or its SYN has the outside mark. The tracker sees frames as the container does: before other
+faults if they leave, and after them if they arrive.
 """
 
 from __future__ import annotations
@@ -25,11 +26,12 @@ from ..applier import FaultApplier
 from ..faults import Direction
 from ..frame_attributes import frame_traffic_attributes
 from ..impairments.calls import CallFault
-from ..places import ContainerLocation, ContainerLocator
+from ..places import NO_PLACE, ContainerLocation, ContainerLocator
 from ..senders import FrameSenderTracker
 from .choice import CallChooser
 from .connection import FollowedConnection
 from .link import Link
+from .outside_mark import has_outside_mark
 from .reports import Closed, Forgotten, Missed, Report
 
 FOLLOWED_MAX = 16_384
@@ -141,6 +143,10 @@ class CallTracker:
                 connection.is_over = True
                 self._settle(key, connection)
 
+    def is_followed(self, key: Key) -> bool:
+        """Return whether a connection is followed at a port."""
+        return key in self._connections
+
     def observe(self, place: ContainerLocation, port: Port, frame: bytes, *, is_outgoing: bool) -> bool:
         """Read a frame of the container ``place``, and return whether it must be dropped."""
         if (head := peek_tcp_header(frame)) is None:
@@ -196,10 +202,14 @@ class CallTracker:
             link.report(link.identity(now))
 
     def _new_link(self, key: Key, place: ContainerLocation, frame: bytes, *, is_caller: bool) -> Link | None:
-        """Report a new link of the container ``place``; return None if another container is its caller."""
+        """Report a new link of the container ``place``; return None if it is followed at its other end."""
         (port, near, far), sender = key, self._senders.current
         other = self._places.find_by_address(far[0], place)
-        if not is_caller and (other.names or (sender is not None and sender.names)):
+        if has_outside_mark(frame):
+            if is_caller:
+                return None
+            other = NO_PLACE
+        elif not is_caller and (other.names or (sender is not None and sender.names)):
             return None
         self._count += 1
         traffic = frame_traffic_attributes(Direction.OUTGOING, place, other, port, frame)

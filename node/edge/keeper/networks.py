@@ -14,7 +14,6 @@ from __future__ import annotations
 import contextlib
 import os
 import socket
-import struct
 from dataclasses import dataclass, field
 from typing import NotRequired, TypedDict
 
@@ -26,6 +25,7 @@ from . import offloads
 from .mirrors import HostNetworkDeviceMirror, NetworkDeviceSpec
 from .netns_switch import create_netns, inside_netns
 from .nftables import NftCommandRunner
+from .socket_table import read_sockets
 from .vxlan_port import VxlanPortHolder
 
 NAME_SERVER = "127.0.0.11"
@@ -39,9 +39,6 @@ SETTINGS = {
 WITHOUT_IPV6 = {"ipv6/conf/all/disable_ipv6": "1", "ipv6/conf/default/disable_ipv6": "1"}
 """The sysctls for the namespaces of outer veth ends, which must send no packets of their own."""
 
-_SERVING = {"tcp": "0A", "tcp6": "0A", "udp": "07", "udp6": "07"}
-"""The state of a listening (TCP) or unconnected (UDP) socket, for each table in /proc/net."""
-_LOOPBACK_IPV6 = "".join(f"{word:08X}" for word in struct.unpack("=4I", bytes(15) + b"\1"))
 EPHEMERAL_PORT = 32_768
 """The first ephemeral port; from here on, ports belong to clients (ip(7), ip_local_port_range)."""
 
@@ -285,22 +282,14 @@ class NetworkNamespaceManager:
 
     def listening_sockets(self, name: str) -> list[tuple[str, str, int]]:
         """Return protocol, address and port of each listening socket in a namespace (proc(5), net/tcp)."""
-        sockets = []
-        for table, state in _SERVING.items():
-            try:
-                with (
-                    self.enter_namespace(self.by_name[name]),
-                    open(f"/proc/thread-self/net/{table}") as file,
-                ):
-                    rows = [line.split() for line in file][1:]
-            except FileNotFoundError:
-                continue  # a kernel without IPv6
-            for address, port in (row[1].split(":") for row in rows if row[3] == state):
-                if address == _LOOPBACK_IPV6:
-                    continue  # it serves no IPv4
-                # An IPv6 socket serves IPv4 too. The kernel prints addresses in its own byte order.
-                packed = struct.pack("=I", int(address[-8:], 16))
-                sockets.append((table.removesuffix("6"), socket.inet_ntoa(packed), int(port, 16)))
+        with self.enter_namespace(self.by_name[name]):
+            rows = [*read_sockets("tcp"), *read_sockets("udp")]
+        sockets = [
+            (row.protocol, "0.0.0.0" if row.address.is_unspecified else str(row.address), row.port)  # noqa: S104
+            for row in rows
+            if row.is_serving
+            and (row.address.version == 4 or row.address.is_unspecified)  # :: serves IPv4 too
+        ]
         return [row for row in sockets if row[1] != NAME_SERVER and row[2] < EPHEMERAL_PORT]
 
     def release_namespace(self, name: str) -> None:

@@ -12,7 +12,7 @@ from typing import Any
 
 from shoal.linux import syscalls
 
-from . import archives, clocks, control_groups, files
+from . import archives, clocks, control_groups, files, loopback, socket_owners
 from .archives import Change, ContainerRootfsSpec
 from .crun_state import copy_state_for_terminal
 from .files import PLACE
@@ -90,6 +90,23 @@ class NetworkRequestHandlers:
     def listening(self, reply: ReplySender[list[tuple[str, str, int]]], name: str) -> None:
         """Reply with the protocol, address and port of each listening socket in a network namespace."""
         reply.send(self._networks.listening_sockets(name))
+
+    def divert_loopback(self, reply: ReplySender[None], name: str) -> None:
+        """Hold back the TCP packets of a namespace's loopback; reply with the sockets that pass them on."""
+        with self._networks.enter_namespace(self._networks.by_name[name]):
+            reply.send(None, loopback.divert_tcp())
+
+    def find_socket_owners(
+        self,
+        reply: ReplySender[tuple[bool, bool]],
+        name: str,
+        roots: list[int],
+        caller_port: int,
+        callee: tuple[str, int],
+    ) -> None:
+        """Reply with the result of socket_owners.find_owners for a new connection in a namespace."""
+        with self._networks.enter_namespace(self._networks.by_name[name]):
+            reply.send(socket_owners.find_owners(roots, caller_port, *callee))
 
     def remove_network(self, reply: ReplySender[None], name: str) -> None:
         """Release a network namespace."""

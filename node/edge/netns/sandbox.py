@@ -24,6 +24,7 @@ from ...stack.client_sockets import ClientSockets
 from ...stack.interface import LOOPBACK, Interface, Transmit
 from ...stack.name_sockets import DnsServerSockets
 from ...stack.sandbox import Sandbox
+from ...wire.tcp_head import End
 from ..keeper.networks import InterfaceSpec
 from ..keeper.requests import NetworkRequestHandlers
 from ..keeper_client.connection import ANSWER_S, KeeperClient, KeeperError
@@ -212,6 +213,28 @@ class NetworkNamespaceSandbox(Sandbox):
             NetworkRequestHandlers.open_sockets, (), ANSWER_S, self.network, kind, family, protocol, count
         )
         return [socket.socket(fileno=descriptor) for descriptor in opened]
+
+    async def divert_loopback(self) -> list[socket.socket]:
+        """Return the sockets of node/edge/keeper/loopback.py. Raises KeeperError."""
+        _, opened = await self._keeper_of_namespace().call_with_descriptors(
+            NetworkRequestHandlers.divert_loopback, (), ANSWER_S, self.network
+        )
+        return [socket.socket(fileno=descriptor) for descriptor in opened]
+
+    async def find_socket_owners(self, roots: list[int], caller_port: int, callee: End) -> tuple[bool, bool]:
+        """Return the result of node/edge/keeper/socket_owners.py for a connection. Raises KeeperError."""
+        return await self._keeper_of_namespace().run_request(
+            NetworkRequestHandlers.find_socket_owners,
+            name=self.network,
+            roots=roots,
+            caller_port=caller_port,
+            callee=(format_ip(callee[0]), callee[1]),
+        )
+
+    def _keeper_of_namespace(self) -> KeeperClient:
+        if not self._made:
+            raise KeeperError("the container has stopped")
+        return self._made[0]
 
     def close(self) -> None:
         super().close()

@@ -319,9 +319,13 @@ class LiveTestbed:
         command: tuple[str, ...],
         timeout_s: float = COMMAND_S,
         received: bytearray | None = None,
+        environment: tuple[str, ...] = (),
     ) -> Outcome:
         return await self._call_engine_api_in_thread(
-            node, lambda: self._engines[node].exec_and_capture(container, command, timeout_s, received)
+            node,
+            lambda: self._engines[node].exec_and_capture(
+                container, command, timeout_s, received, environment
+            ),
         )
 
     async def start_interactive_exec(

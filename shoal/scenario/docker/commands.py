@@ -92,6 +92,7 @@ class ContainerCommandRunner:
         *,
         is_own: bool = False,
         received: bytearray | None = None,
+        environment: tuple[str, ...] = (),
     ) -> Outcome:
         """Run a command in container ``name``, as `docker exec` does, and return its exit code and output.
 
@@ -107,7 +108,7 @@ class ContainerCommandRunner:
         try:
             async with (timeouts.timeout if is_own else asyncio.timeout)(limit_s):
                 outcome = await self._testbed.exec_in_container(
-                    placed.node, name, command, connection_s, received
+                    placed.node, name, command, connection_s, received, environment
                 )
         except TimeoutError:
             return Outcome(-1, f"{NO_ANSWER} {limit_s:g} s", is_late=True)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import signal
+from collections.abc import Mapping
 from dataclasses import replace
 from decimal import Decimal
 
@@ -40,12 +41,18 @@ _NUMBER = re.compile(r"(?<![\w.])-?\d{1,30}(?:\.\d{1,30})?(?!\w)")
 
 
 async def run_exec_step(
-    step: model.ExecStep, testbed: Testbed, docker: DockerClient, faults: FaultHistory, local: LocalCommands
+    step: model.ExecStep,
+    testbed: Testbed,
+    docker: DockerClient,
+    faults: FaultHistory,
+    local: LocalCommands,
+    *,
+    variables: Mapping[str, str],
 ) -> str:
     """Run the command of an `exec` step, and return the end of its output.
 
     With `within`, a wrong result is retried. Raises StepFailed if it stays wrong, unless the step has
-    `may_fail`.
+    `may_fail`. ``variables`` are added to the command's environment.
     """
     began = testbed.now()
     deadline, placed = began + step.within, docker.containers.get(step.container)
@@ -53,9 +60,12 @@ async def run_exec_step(
     while True:
         received, limit_s = bytearray(), _attempt_timeout_s(step, deadline - testbed.now())
         if step.local:
-            outcome = await local.run(step.command, step.folder, limit_s)
+            outcome = await local.run(step.command, step.folder, limit_s, variables)
         else:
-            outcome = await docker.execute(step.container, step.command, limit_s, received=received)
+            environment = tuple(f"{name}={value}" for name, value in variables.items())
+            outcome = await docker.execute(
+                step.container, step.command, limit_s, received=received, environment=environment
+            )
         try:
             _check_exit_code_and_output(step, outcome)
             return output_tail(outcome.text)

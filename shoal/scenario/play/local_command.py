@@ -6,6 +6,7 @@ import asyncio
 import os
 import signal
 import subprocess
+from collections.abc import Mapping
 from contextlib import suppress
 
 from shoal.machine import timeouts
@@ -42,9 +43,11 @@ class LocalCommands:
         """A command that runs each command in its place, such as `nsenter`."""
         self._groups: set[int] = set()
 
-    async def run(self, command: tuple[str, ...], folder: str, limit_s: float) -> Outcome:
+    async def run(
+        self, command: tuple[str, ...], folder: str, limit_s: float, variables: Mapping[str, str]
+    ) -> Outcome:
         """Run a command as `run_local_command` does."""
-        return await run_local_command((*self.prefix, *command), folder, limit_s, self._groups)
+        return await run_local_command((*self.prefix, *command), folder, limit_s, self._groups, variables)
 
     def set_paused(self, *, is_paused: bool) -> None:
         """Stop or continue the commands that run now, with their children."""
@@ -54,18 +57,23 @@ class LocalCommands:
 
 
 async def run_local_command(
-    command: tuple[str, ...], folder: str, limit_s: float, groups: set[int] | None = None
+    command: tuple[str, ...],
+    folder: str,
+    limit_s: float,
+    groups: set[int] | None = None,
+    variables: Mapping[str, str] | None = None,
 ) -> Outcome:
     """Run a command on the user's real machine, without a shell or stdin, and return its outcome.
 
     The command's whole process group is killed when the command exits, or after ``limit_s`` seconds.
-    Until then, ``groups`` holds the id of that group.
+    Until then, ``groups`` holds the id of that group. ``variables`` are added to the environment.
     """
     try:
         transport, process = await asyncio.get_running_loop().subprocess_exec(
             _OutputCollectingProtocol,
             *command,
             cwd=folder or None,
+            env={**os.environ, **(variables or {})},
             stdin=subprocess.DEVNULL,
             stderr=subprocess.STDOUT,
             start_new_session=True,

@@ -60,6 +60,8 @@ class StepExecutor:
         self.record = record
         self._allows_local = False
         self.local_commands = LocalCommands()
+        self.exec_variables: dict[str, str] = {}
+        """Environment variables for the commands of all `exec` steps."""
         self.counter = FaultEffectCounter(testbed, docker, self.record, self.lateness)
         self.expectations = ExpectStepChecker(testbed, docker)
         self.lifecycle = LifecycleStepExecutor(
@@ -91,7 +93,12 @@ class StepExecutor:
                 raise Unsupported("only `play --allow-local` runs a command on your own machine")
             case model.ExecStep():
                 return await run_exec_step(
-                    step, self._testbed, self._docker, self.record, self.local_commands
+                    step,
+                    self._testbed,
+                    self._docker,
+                    self.record,
+                    self.local_commands,
+                    variables=self.exec_variables,
                 )
             case SwarmStep():
                 _check_response(await self._swarm.execute_step(step), step)

@@ -47,9 +47,13 @@ def with_container_name(text: str, container: str) -> str:
     return re.sub(r"(?<=ontainer )[0-9a-f]{64}\b", lambda _: container, text)
 
 
-async def execute(send: Send, container: str, command: Sequence[str]) -> Outcome:
+async def execute(
+    send: Send, container: str, command: Sequence[str], environment: Sequence[str] = ()
+) -> Outcome:
     """Run a command; return its exit code, or -1 if it has none, and its output. Raises EngineApiError."""
     spec = {"Cmd": command, "AttachStdout": True, "AttachStderr": True}
+    if environment:
+        spec["Env"] = environment
     try:
         created = response_body_or_raise(*await send("POST", f"/containers/{quote(container)}/exec", spec))
     except EngineApiError as error:

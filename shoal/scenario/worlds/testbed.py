@@ -278,10 +278,12 @@ class Testbed(HostController, Protocol):
         command: tuple[str, ...],
         timeout_s: float = ...,
         received: bytearray | None = None,
+        environment: tuple[str, ...] = (),
     ) -> Outcome:
         """Run a command as `docker exec` does, and return its exit code and output.
 
         ``received`` gets the multiplexed output as it comes, for a caller that may stop waiting.
+        ``environment`` has further variables, as NAME=VALUE.
         """
 
     async def start_interactive_exec(
