@@ -127,7 +127,7 @@ class LiveScenarioRunner:
 
         player: Callable[..., Result] = partial(play, seed=seed, beside=record, on_interrupt=count)
         if self.scenario.finding is not None:
-            from shoal.trial.live.saved_findings import play_finding  # other scenarios start without it
+            from shoal.trial.entry import play_finding  # other scenarios start without it
 
             player = play_finding
 

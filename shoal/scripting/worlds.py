@@ -266,7 +266,7 @@ def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool
             return play_past_accepted_failures(
                 lambda variant: play_live(variant, seed=seed, local_images=True), read
             )
-        from shoal.trial.live.saved_findings import play_finding  # other scenarios start without it
+        from shoal.trial.entry import play_finding  # other scenarios start without it
 
         return play_finding(read, local_images=True)
     read, choice = load_scenario_and_choose_engine(Path(scenario), guest=guest)

@@ -4,7 +4,8 @@ import socket
 
 import pytest
 
-from shoal.cli.try_runs import create_experiment_runner
+from shoal.cli.try_runs import terminal_progress
+from shoal.trial.entry import ProjectTrial
 from shoal.trial.live.hosting import run_experiments_on_live_cluster
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.stage.probes import choose_tests
@@ -29,7 +30,8 @@ def test_copies_share_their_image_but_neither_localhost_nor_files(tmp_path):
     (tmp_path / "compose.yaml").write_text(PROJECT.replace("PORT", str(port)))
     (tmp_path / "Dockerfile").write_text(DOCKERFILE)
     options = TryCommandOptions(command=("sh", "-c", TESTS.replace("PORT", str(port))), folder=str(tmp_path))
-    runner, output = create_experiment_runner([tmp_path], options, {})
+    trial = ProjectTrial.prepare([tmp_path], options, {}, terminal_progress(), local_images=False)
+    runner, output = trial.runner, trial.output
     seen = []
 
     async def test_in(stage):

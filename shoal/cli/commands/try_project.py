@@ -119,9 +119,9 @@ def command(
     Shoal reads the calls between the services, breaks services and single calls while COMMAND runs, and
     reports each weakness with its evidence. Exit code 0: passed; 1: failed; 2: invalid input; 3: undecided.
     """
-    from shoal.cli.try_runs import TryCommand, create_experiment_runner
+    from shoal.cli.try_runs import TryCommand, terminal_progress
     from shoal.scenario.worlds.testbed import Unsupported
-    from shoal.trial.options import TryCommandOptions
+    from shoal.trial.entry import ProjectTrial, TryCommandOptions
 
     for option, file in (("--report", report), ("--junit", junit)):
         if file is not None and file.suffix in (".yaml", ".yml"):  # the option has taken the next argument
@@ -131,10 +131,9 @@ def command(
     local_images = not options.pop("no_local_images")
     writer = ResultWriter(report, junit, as_json=as_json)
     try:
-        runner, output = create_experiment_runner(
-            files, TryCommandOptions(folder=str(Path.cwd()), **options), python
-        )
-        return writer.run_and_write(TryCommand(runner, output, writer, scenarios, local_images))
+        chosen = TryCommandOptions(folder=str(Path.cwd()), **options)
+        trial = ProjectTrial.prepare(files, chosen, python, terminal_progress(), local_images=local_images)
+        return writer.run_and_write(TryCommand(trial, writer, scenarios))
     except Unsupported as error:
         print_error(str(error))
         return 2

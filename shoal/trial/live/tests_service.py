@@ -6,9 +6,7 @@ A service of the second kind becomes idle: its container only waits, and each te
 from __future__ import annotations
 
 import asyncio
-import itertools
 import json
-from collections.abc import Sequence
 from pathlib import PurePath
 
 from shoal.cluster.testbed.compose.readiness import POLL_S
@@ -24,27 +22,6 @@ from shoal.scenario.worlds.testbed import Unsupported
 WATCH_S = 15.0
 """A program that runs for longer counts as a server, if the Compose file leaves that open."""
 WAITING_PROGRAMS = ("sleep", "tail")
-_SWITCHES = ("--compatibility", "--dry-run", "--all-resources", "--verbose", "--debug", "-D")
-"""The options before the verb of `docker compose` that take no value."""
-
-
-def refuse_compose_command(command: Sequence[str]) -> None:
-    """Raise Unsupported if a test command for this machine is `docker compose run` or `exec`."""
-    words = [
-        PurePath(word).name
-        for before, word in itertools.pairwise(["", *command])
-        if not word.startswith("-") and (not before.startswith("-") or "=" in before or before in _SWITCHES)
-    ]
-    match words:
-        case ["docker", "compose", ("run" | "exec") as verb, *_] | [
-            "docker-compose",
-            ("run" | "exec") as verb,
-            *_,
-        ]:
-            raise Unsupported(
-                f"docker compose {verb} would use your own Docker engine, where Shoal makes no faults: "
-                "write --in SERVICE, or --in SERVICE -- COMMAND"
-            )
 
 
 def with_tests_service(model: Model, name: str, command: tuple[str, ...]) -> tuple[Model, tuple[str, ...]]:

@@ -18,6 +18,7 @@ from shoal.cluster.calls.call_log import CallLog
 from shoal.cluster.calls.entries import is_work
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.chaos.faults import FAULT_S_MAX
+from shoal.node.model.ids import OUTSIDE_VALUE, OUTSIDE_VARIABLE
 from shoal.scenario.compose.names import CLIENT
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.docker.client import ok
@@ -168,6 +169,8 @@ class Stage:
     async def _prepare_tests(self, tests: model.ExecStep) -> None:
         if self.junit is None:
             self.run.executor.local_commands.prefix = self._place.prefix
+            if not tests.local and self._options.tester not in self.project.idle:
+                self.run.executor.exec_variables[OUTSIDE_VARIABLE] = OUTSIDE_VALUE
             self.junit = JUnitFiles(self.run.docker, tests, self._options.test_report)
             try:
                 await self.junit.start(self._place.root)

@@ -1,13 +1,13 @@
 """The progress lines of `shoal try`."""
 
-from shoal.cli.try_runs import ExperimentProgressPrinter
+from shoal.cli.try_runs import terminal_progress
 from shoal.trial.judge.kinds import new_finding
 from shoal.trial.result import ExperimentResultRow
 
 
 def test_lines_count_upward_in_whichever_order_experiments_finish(capsys):
     first, second = (ExperimentResultRow(service=name, fault="kill", effect="unaffected") for name in "ab")
-    printer = ExperimentProgressPrinter()
+    printer = terminal_progress()
     printer.on_experiment_started(first.name)
     printer.on_experiment_started(second.name)
     printer.on_experiment_finished(second, 1, 22)
@@ -19,7 +19,7 @@ def test_lines_count_upward_in_whichever_order_experiments_finish(capsys):
 
 
 def test_a_warning_about_the_same_default_is_shown_once(capsys):
-    printer = ExperimentProgressPrinter()
+    printer = terminal_progress()
     for kind in ("no-timeout", "unsafe-retry"):
         for service in ("web", "api"):
             printer.on_finding(new_finding(kind, service, service, "db"))

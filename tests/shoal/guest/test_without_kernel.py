@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cli.try_runs import FILES_FOLDER
 from shoal.guest.archives import mounts
 from shoal.guest.kernel import build, source
 from shoal.guest.machine import MEMORY, resource_limit_from_environment
 from shoal.guest.progress import Progress
 from shoal.node.errors import NodeError
 from shoal.scenario.files.load import parse
+from shoal.trial.report.saved_files import FILES_FOLDER
 from tests.node.images.terminal import Terminal
 from tests.support.session import need_command
 

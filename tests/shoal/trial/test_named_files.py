@@ -10,6 +10,7 @@ import pytest
 
 from shoal.cli.try_runs import TryCommand
 from shoal.trial import named_files
+from shoal.trial.entry import ProjectTrial
 from shoal.trial.named_files import NamedFiles
 from tests.shoal.trial.applications import add_and_count, new_name, notes
 from tests.shoal.trial.test_recovery import wedging
@@ -29,7 +30,7 @@ def test_the_trace_of_a_finding_outlasts_tests_that_empty_their_results(tmp_path
     project = notes(wedging(), tests)
     (row,) = project.tried("db: kill").rows
     writer = mock.Mock(**{"save_scenario.return_value": None})
-    report = TryCommand(project.runner, mock.Mock(), writer, Path("shoal-try"), False).report(
+    report = TryCommand(ProjectTrial(project.runner, mock.Mock(), False), writer, Path("shoal-try")).report(
         is_interrupted=False
     )
     (saved,) = Path().rglob("*.txt")

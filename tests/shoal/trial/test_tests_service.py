@@ -15,9 +15,8 @@ from shoal.scenario.docker.set_up import set_up
 from shoal.scenario.play.run import Run
 from shoal.scenario.schema.model import ExecStep, Scenario
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.worlds.testbed import StepFailed, Unsupported
+from shoal.scenario.worlds.testbed import StepFailed
 from shoal.trial.live.tests_service import (
-    refuse_compose_command,
     start_with_tests_service,
     with_tests_service,
 )
@@ -54,13 +53,6 @@ def test_a_service_with_a_profile_brings_only_what_it_needs():
     whole = {"services": services, "networks": {"inner": {}, "outer": {}}}
     model, idle = with_tests_service({"services": {}, ALL_PROFILES: whole}, "tests", ("pytest",))
     assert ([*model["services"]], [*model["networks"]], idle) == (["tests", "mock"], ["inner"], ("tests",))
-
-
-@pytest.mark.parametrize("line", ["docker compose -f a.yaml run --rm t", "/bin/docker-compose exec -T t x"])
-def test_a_command_for_the_users_own_engine_is_refused(line):
-    refuse_compose_command(["npm", "run", "test"])
-    with pytest.raises(Unsupported, match="--in SERVICE"):
-        refuse_compose_command(line.split())
 
 
 @pytest.mark.slow

@@ -1,0 +1,63 @@
+"""Checks the input of `shoal try`, and places its project on hosts."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Sequence
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from shoal.scenario.compose.names import Model
+from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.saved_finding import FINDING_KINDS, OUTAGE_S_MAX
+from shoal.scenario.worlds.testbed import Unsupported
+from shoal.trial.judge.ids import UNEXPLAINED
+from shoal.trial.live.tests_service import with_tests_service
+from shoal.trial.options import TryCommandOptions
+from shoal.trial.plan.layout import scenario_for_compose_project
+
+
+def check_options(files: Sequence[Path], options: TryCommandOptions) -> None:
+    """Raise Unsupported for a mistake that shows without reading the project."""
+    for file in files:
+        if shutil.which(file) and not (file.is_dir() or file.suffix in (".yaml", ".yml", ".json")):
+            raise Unsupported(f"{file} is a program, not a Compose file: write -- before your command")
+    program = options.command[0] if options.command and not options.tester else ""
+    if program not in ("", "docker-compose") and not shutil.which(program):  # Shoal can lend its Compose
+        raise Unsupported(
+            f'this machine has no program "{program}": for a line of shell, write -- sh -c LINE'
+        )
+    if min(options.settle_s, options.budget_s) <= 0:
+        raise Unsupported("--settle and --budget are longer than 0s")
+    if not 0 < options.outage_s <= OUTAGE_S_MAX:
+        raise Unsupported(f"--outage is longer than 0s, and at most {OUTAGE_S_MAX:g}s")
+    if options.test_report and not (options.command or options.tester):
+        raise Unsupported("--test-report needs tests: write their command after --")
+    for accepted in options.accepted:
+        kind, _, subject = accepted.partition(":")
+        if kind not in (*FINDING_KINDS, UNEXPLAINED) or not subject:
+            raise Unsupported(
+                f'"{accepted}" is no id of a finding: copy one from the output, such as crash:web'
+            )
+
+
+def place_project(
+    model: Model, files: Sequence[Path], options: TryCommandOptions, settings: dict[str, str]
+) -> tuple[Scenario, DeployableComposeProject]:
+    """Spread a project over hosts. ``settings`` are those of the nodes. Raises Unsupported."""
+    model, idle = with_tests_service(model, options.tester, options.command)
+    scenario = replace(scenario_for_compose_project(model, files), settings=settings, idle=idle)
+    project = DeployableComposeProject.from_compose_model(model, scenario)
+    started = [name for name in project.services_in_dependency_order if project.hosts_of(name)]
+    for name in (*options.services, options.tester):
+        if name and name not in started:
+            raise Unsupported(
+                f'there is no service "{name}": the project starts {", ".join(started)}. '
+                "If it has a profile, set COMPOSE_PROFILES"
+            )
+    if problem := next(iter(project.find_scenario_errors(scenario)), None):
+        _, reason = problem
+        raise Unsupported(f"this project cannot be tried: {reason}")
+    return scenario, project
