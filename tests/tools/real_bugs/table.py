@@ -59,7 +59,16 @@ FIXED_ZOOKEEPER = replace(
     source="sid",
     packages=(*ZOOKEEPER.packages, "libnetty-common-java", "libnetty-buffer-java"),
 )
-_MARIADB_LIBRARIES = "liburing2", "libpmem1", "libndctl6", "libdaxctl1", "libnuma1", "libkmod2", "libedit2"
+_MARIADB_LIBRARIES = (
+    "liburing2",
+    "libpmem1",
+    "libndctl6",
+    "libaio1",
+    "libdaxctl1",
+    "libnuma1",
+    "libkmod2",
+    "libedit2",
+)
 MARIADB = Build(
     "10.11",
     "bookworm",
