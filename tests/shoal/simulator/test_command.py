@@ -91,7 +91,7 @@ def test_facts_for_programs(here: Path) -> None:
         (None, "there is no such file"),
         (GOOD.replace("node-2, network", "node-9, network"), 'line 6, column 11: there is no host "node-9"'),
         (GOOD + "settings: {lease_s: '0'}\n", "lease_s: expected a number between 0.5 and 600 seconds"),
-        (GOOD + "switches: [forgetful]\n", '"switches" means nothing here: write one of title, about'),
+        (GOOD + "gadgets: [forgetful]\n", '"gadgets" means nothing here: write one of title, about'),
     ],
 )
 def test_what_cannot_be_played_is_reported(here: Path, text: str | None, reason: str) -> None:
