@@ -93,7 +93,7 @@ class EngineApiApp:
     def streams_request_body(self, request: Request) -> bool:
         """Return whether the request's route takes its body as a stream rather than buffered."""
         try:
-            found = self._router.find_route(_strip_version_prefix(request))
+            found = self._router.find_route(strip_version_prefix(request))
         except InvalidParameter:
             return False  # `handle` will report the error
         return found is not None and found[0].streams
@@ -104,7 +104,7 @@ class EngineApiApp:
         If the response is streamed or takes over the connection, the caller must close it.
         """
         try:
-            answer = await self._dispatch_request(_strip_version_prefix(request))
+            answer = await self._dispatch_request(strip_version_prefix(request))
         except NodeError as error:
             answer = error_response(error)
         if isinstance(answer, HijackResponse):
@@ -121,7 +121,7 @@ class EngineApiApp:
         return await chosen.handler(request, *path_arguments)
 
 
-def _strip_version_prefix(request: Request) -> Request:
+def strip_version_prefix(request: Request) -> Request:
     """Return the request with the API version prefix, such as "/v1.47", removed from its path.
 
     Raises InvalidParameter if that version is not supported.

@@ -53,6 +53,8 @@ class Request:
     """The API version that the client uses."""
     pairs: Sequence[tuple[str, str]] = ()
     """The query as (name, value) pairs, including repeated names."""
+    client_pid: int = 0
+    """The process that has sent it over a unix socket, if the server was asked to name its clients."""
 
     @classmethod
     def from_request_target(

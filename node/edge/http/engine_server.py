@@ -70,14 +70,20 @@ class HttpServer:
     """Serves the Engine API on a unix socket, and over TCP if an address is given."""
 
     def __init__(
-        self, app: Application, path: Path, address: str = "", certificates: Path | None = None
+        self,
+        app: Application,
+        path: Path,
+        address: str = "",
+        certificates: Path | None = None,
+        *,
+        names_clients: bool = False,
     ) -> None:
         """Prepare to serve ``app`` on the unix socket ``path``, and optionally on a TCP ``address``.
 
         The address is host:port. With a directory of ``certificates``, TCP uses TLS and requires a client
-        certificate.
+        certificate. With ``names_clients``, a request has the PID of its client.
         """
-        self._certificates = certificates
+        self._certificates, self._names_clients = certificates, names_clients
         self._app = app
         self._path = path
         self._address = address
@@ -174,6 +180,8 @@ class HttpServer:
         except Forbidden as error:
             return _error_response(403, str(error))
         asked = Request.from_request_target(request.method, request.raw_path, request.headers, b"")
+        if self._names_clients and (connection := request.get_extra_info("socket")) is not None:
+            asked = replace(asked, client_pid=unix_socket.peer_pid(connection))
         if self._app.streams_request_body(asked):
             return await self._respond_to_request(request, replace(asked, pieces=_body_chunks(request)))
         try:

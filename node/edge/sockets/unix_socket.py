@@ -6,6 +6,7 @@ import errno
 import os
 import socket
 import stat
+import struct
 from pathlib import Path
 
 BACKLOG = 128
@@ -57,6 +58,12 @@ def _remove_stale_socket(path: Path) -> None:
             path.unlink(missing_ok=True)
             return
     raise OSError(errno.EADDRINUSE, "another host answers on this socket", str(path))
+
+
+def peer_pid(connection: socket.socket) -> int:
+    """Return the PID of the process that has connected to a unix socket (unix(7), SO_PEERCRED)."""
+    credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
+    return int(struct.unpack("3i", credentials)[0])
 
 
 def file_identity(path: Path) -> tuple[int, int] | None:

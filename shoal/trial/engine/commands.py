@@ -1,0 +1,44 @@
+"""Writes the commands `docker` and `docker-compose` that come first on the PATH of the tests.
+
+They parse nothing. They undo variables with which a script would leave the project's engine, or would ask it
+for BuildKit, and they lend Shoal's Compose to a user who has none.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+from pathlib import Path
+
+from shoal.cluster.live.compose_binary import PLUGIN
+from shoal.cluster.testbed.compose_files import compose_command
+
+_UNSET = ("DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH")
+
+
+def variables_for_engine(socket: Path) -> dict[str, str]:
+    """Return the variables that lead the docker command and the Docker SDKs to a socket."""
+    return {
+        "DOCKER_HOST": f"unix://{socket}",
+        "DOCKER_BUILDKIT": "0",
+        "COMPOSE_BAKE": "false",
+        **dict.fromkeys(os.environ.keys() & _UNSET, ""),
+    }
+
+
+def write_commands(folder: Path, socket: Path) -> dict[str, str]:
+    """Write the commands into a folder, and return all variables for the tests. Raises OSError."""
+    variables, compose = variables_for_engine(socket), compose_command()
+    start = ["#!/bin/sh", *(f"export {name}={shlex.quote(value)}" for name, value in variables.items())]
+    start.append(f"unset {' '.join(_UNSET)}")
+    run_compose = f'exec {shlex.join([shutil.which(compose[0]) or compose[0], *compose[1:]])} "$@"'
+    scripts = {"docker-compose": [run_compose]}
+    if docker := shutil.which("docker"):
+        lending = [] if compose == PLUGIN else [f'if [ "$1" = compose ]; then shift; {run_compose}; fi']
+        scripts["docker"] = [*lending, f'exec {shlex.quote(docker)} "$@"']
+    folder.mkdir(mode=0o700, exist_ok=True)
+    for name, lines in scripts.items():
+        (folder / name).write_text("\n".join([*start, *lines, ""]))
+        (folder / name).chmod(0o700)
+    return {**variables, "PATH": f"{folder}{os.pathsep}{os.environ.get('PATH', os.defpath)}"}

@@ -1,0 +1,306 @@
+"""Serves the routes of containers and execs, for the handles of the project and for the tests' own ones."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import AsyncGenerator, Awaitable, Mapping
+from dataclasses import replace
+from typing import Any, TypeVar
+
+from shoal.node.api import filters
+from shoal.node.api.http import (
+    Answer,
+    HijackResponse,
+    Request,
+    Response,
+    StreamingResponse,
+    json_bytes,
+    json_response,
+)
+from shoal.node.api.router import route
+from shoal.node.errors import Conflict, NotFound, NotModified, Unavailable
+from shoal.scenario.compose.names import CLIENT, NAME, PROJECT_LABEL, SERVICE_LABEL
+from shoal.scenario.worlds.testbed import Unsupported
+from shoal.trial.engine.creation import RESTARTING, ContainerCreator, environment_of_tests
+from shoal.trial.engine.events import EventRoutes
+from shoal.trial.engine.handles import NUMBER_LABEL, ONE_OFF_LABEL, Handle
+from shoal.trial.engine.hosts import json_of, with_body, with_query
+from shoal.trial.engine.resources import real_name, with_shown_networks
+from shoal.trial.engine.state import EngineState
+
+EXECS_MAX = 10_000
+_FILTERS_OF_HANDLES = ("id", "name", "label", "status")
+_ONLY_EXPERIMENTS = "that would change the project during an experiment: leave out the tests that do it"
+_ENDING_SIGNALS = ("", "KILL", "9", "TERM", "15", "INT", "2", "QUIT", "3")
+_STREAMS = ("AttachStdout", "AttachStderr")
+Value = TypeVar("Value")
+
+
+class ContainerRoutes:
+    """The routes of containers and execs."""
+
+    def __init__(self, state: EngineState, creator: ContainerCreator, events: EventRoutes) -> None:
+        self._state, self._hosts, self._creator, self._events = state, state.hosts, creator, events
+
+    async def _locate(self, request: Request, term: str) -> tuple[Handle | None, str, Request]:
+        """Return the handle of a container if it has one, its host, and the request for that host."""
+        if handle := self._state.run.handles.find(term):
+            path = request.path.replace(f"/containers/{term}", f"/containers/{handle.container}", 1)
+            return handle, handle.host, replace(request, path=path)
+        if host := self._state.run.containers.get(term):
+            return None, host, request
+        for host, shown in (await self._hosts.get_from_all(f"/containers/{term}/json")).items():
+            if not _is_of_shoal(shown["Name"], shown["Config"]["Labels"]):
+                return None, host, request
+        raise NotFound(f"No such container: {term}")
+
+    def _require_right_project(self) -> None:
+        if self._state.settings.declarations.wanted:
+            raise Unavailable(RESTARTING)
+
+    @route("GET", "/containers/json")
+    async def list_containers(self, request: Request) -> Answer:
+        """List the handles and the tests' own containers."""
+        state, wanted = self._state, dict(filters.parse(request.query_value("filters")))
+        project, entries = state.project_name_in(request), []
+        passed = {name: values for name, values in wanted.items() if name not in _FILTERS_OF_HANDLES}
+        if "network" in passed:
+            passed["network"] = tuple(real_name(state, "networks", name) for name in passed["network"])
+        lists = await self._hosts.get_from_all(request.path, all="1", filters=json.dumps(passed))
+        for real in (entry for listed in lists.values() for entry in listed):
+            if not _is_of_shoal(real["Names"][0], real["Labels"]):
+                entries.append(real)
+            entries += [
+                handle.as_listed(project, real)
+                for handle in state.run.handles.all
+                if f"/{handle.container}" in real["Names"]
+            ]
+        shows_all = request.query_bool("all") or "status" in wanted or (request.query_int("limit") or 0) > 0
+        entries = [
+            with_shown_networks(state, entry)
+            for entry in sorted(entries, key=lambda entry: -entry["Created"])
+            if (shows_all or entry["State"] in ("running", "paused", "restarting")) and _matches(entry, wanted)
+        ]
+        return json_response(entries[: max(request.query_int("limit") or 0, 0) or None])
+
+    @route("POST", "/containers/create")
+    async def create_container(self, request: Request) -> Answer:
+        """Make a handle for a service of the project, and a real container for all else."""
+        state, labels = self._state, request.json_body().get("Labels") or {}
+        if {PROJECT_LABEL, SERVICE_LABEL} <= labels.keys():
+            service, number = labels[SERVICE_LABEL], labels.get(NUMBER_LABEL, "")
+            replica = int(number) if number.isdecimal() and labels.get(ONE_OFF_LABEL) != "True" else 0
+            try:
+                is_service = await state.settings.declarations.learn(labels, request.client_pid, replica)
+            except Unsupported as error:
+                raise state.refusal(f"create {service}", str(error)) from None
+            state.learn_project_name(labels[PROJECT_LABEL])
+            if is_service and replica:
+                return self._create_handle(request.query_value("name"), service, replica, labels)
+        self._require_right_project()
+        return await self._creator.create(request)
+
+    def _create_handle(self, name: str, service: str, replica: int, labels: Mapping[str, str]) -> Answer:
+        handles = self._state.run.handles
+        if not handles.has_replica(service, replica):
+            raise Unavailable(RESTARTING)
+        handle = handles.add(service, replica, name)
+        handle.labels, handle.status = labels, "created"
+        self._events.emit(handle, "create")
+        return json_response({"Id": handle.id, "Warnings": []}, 201)
+
+    @route("GET", "/containers/{id}/json")
+    async def inspect_container(self, request: Request, term: str) -> Answer:
+        """Show a container."""
+        handle, host, request = await self._locate(request, term)
+        if (shown := json_of(answer := await self._hosts.send(host, request))) is None:
+            return answer
+        shown = with_shown_networks(self._state, shown)
+        return json_response(handle.as_inspected(self._state.project_name, shown) if handle else shown)
+
+    @route("POST", "/containers/{id}/start")
+    async def start_container(self, request: Request, term: str) -> Answer:
+        """Start a container of the tests. A handle only shows the state of its container again."""
+        self._require_right_project()
+        handle, host, request = await self._locate(request, term)
+        if handle is None:
+            return await self._hosts.send(host, request)
+        real = await self._hosts.get(host, f"/containers/{handle.container}/json")
+        is_running = real is not None and real["State"]["Running"]
+        if handle.status == "running" and is_running:
+            raise NotModified("")
+        if handle.status == "exited":
+            handle.stopped = asyncio.Event()
+        handle.status = "running"
+        self._state.started_services.add(handle.service)
+        self._events.emit(handle, "start")
+        if real is not None and not is_running:  # it is a job that is done, or a fault keeps it down
+            self._events.emit(handle, "die", exitCode=str(real["State"]["ExitCode"]))
+        return Response(204)
+
+    @route("POST", "/containers/{id}/stop", "/containers/{id}/kill")
+    async def stop_container(self, request: Request, term: str) -> Answer:
+        """Stop a container of the tests. A service goes on running behind its stopped handle."""
+        handle, host, request = await self._locate(request, term)
+        if handle is None:
+            return await self._hosts.send(host, request)
+        is_kill = request.path.endswith("/kill")
+        if is_kill and request.query_value("signal").upper().removeprefix("SIG") not in _ENDING_SIGNALS:
+            raise self._state.refusal(f"send a signal to {handle.service}", _ONLY_EXPERIMENTS)
+        self._stop_handle(handle)
+        return Response(204)
+
+    def _stop_handle(self, handle: Handle) -> None:
+        if handle.status == "running":
+            handle.status = "exited"
+            self._events.emit(handle, "die", exitCode="0")
+            self._events.emit(handle, "stop")
+            if not self._is_replaced(handle):
+                self._state.note("your tests stop services, which Shoal keeps running for its experiments")
+        handle.stopped.set()
+
+    def _is_replaced(self, handle: Handle) -> bool:
+        """Return whether Compose has created a successor, as `up` does for a container it has not made."""
+        return any(other.container == handle.container and other is not handle for other in self._state.run.handles.all)
+
+    @route("DELETE", "/containers/{id}")
+    async def remove_container(self, request: Request, term: str) -> Answer:
+        """Remove a container of the tests, or a handle."""
+        handle, host, request = await self._locate(request, term)
+        if handle is None:
+            return await self._hosts.send(host, request)
+        self._stop_handle(handle)
+        self._state.has_removed_project |= not self._is_replaced(handle)
+        self._state.run.handles.all.remove(handle)
+        self._events.emit(handle, "destroy")
+        return Response(204)
+
+    @route("POST", "/containers/{id}/rename")
+    async def rename_container(self, request: Request, term: str) -> Answer:
+        """Rename a container of the tests, or a handle."""
+        handle, host, request = await self._locate(request, term)
+        if handle is None:
+            return await self._hosts.send(host, request)
+        handle.name = request.query_value("name").removeprefix("/")
+        return Response(204)
+
+    @route("POST", *(f"/containers/{{id}}/{verb}" for verb in ("restart", "pause", "unpause", "update")))
+    async def change_container(self, request: Request, term: str) -> Answer:
+        """Change a container of the tests. A restart of a service would repair what a fault has broken."""
+        handle, host, request = await self._locate(request, term)
+        if handle is not None:
+            raise self._state.refusal(f"{request.path.rpartition('/')[2]} {handle.service}", _ONLY_EXPERIMENTS)
+        return await self._hosts.send(host, request)
+
+    @route("POST", "/containers/{id}/wait")
+    async def wait_for_container(self, request: Request, term: str) -> Answer:
+        """Wait until a container ends, or its handle is stopped."""
+        handle, host, request = await self._locate(request, term)
+        answer = await self._hosts.send(host, request)
+        if handle is None or not isinstance(answer, StreamingResponse):
+            return answer
+        last = json_bytes({"StatusCode": 0, "Error": None})
+        return replace(answer, pieces=_pieces_until(handle.stopped, answer.pieces, last))
+
+    @route("GET", "/containers/{id}/logs", "/containers/{id}/stats")
+    async def follow_container(self, request: Request, term: str) -> Answer:
+        """Pass on logs or statistics. Following them ends when the handle is stopped."""
+        handle, host, request = await self._locate(request, term)
+        if handle and handle.status != "running":
+            request = with_query(request, follow="0", stream="0")
+        answer = await self._hosts.send(host, request)
+        if handle and handle.status == "running" and isinstance(answer, StreamingResponse):
+            return replace(answer, pieces=_pieces_until(handle.stopped, answer.pieces))
+        return answer
+
+    @route("POST", "/containers/{id}/attach")
+    async def attach_to_container(self, request: Request, term: str) -> Answer:
+        """Attach to a container, until it ends or its handle is stopped."""
+        handle, host, request = await self._locate(request, term)
+        answer = await self._hosts.hijack(host, request)
+        if handle is None or not isinstance(answer, HijackResponse):
+            return answer
+        return replace(answer, talk=lambda client: _until(handle.stopped, answer.talk(client)))
+
+    @route("PUT", "/containers/{id}/archive", streams=True)
+    @route("HEAD", "/containers/{id}/archive")
+    @route("GET", *(f"/containers/{{id}}/{what}" for what in ("archive", "top", "changes", "export")))
+    @route("POST", "/containers/{id}/resize")
+    async def pass_to_container(self, request: Request, term: str) -> Answer:
+        """Pass a request on to a container's host."""
+        _, host, request = await self._locate(request, term)
+        return await self._hosts.send(host, request)
+
+    @route("POST", "/containers/prune")
+    async def prune_containers(self, _request: Request) -> Answer:
+        """Remove nothing now: the tests' containers end with their run, and a stopped service is a fault."""
+        return json_response({"ContainersDeleted": None, "SpaceReclaimed": 0})
+
+    @route("POST", "/containers/{id}/exec")
+    async def create_exec(self, request: Request, term: str) -> Answer:
+        """Create an exec. It belongs to the tests, unless it is detached and so may be a server."""
+        self._require_right_project()
+        state, body = self._state, request.json_body()
+        handle, host, request = await self._locate(request, term)
+        if handle and handle.status != "running":
+            raise Conflict(f"container {handle.id} is not running")
+        if len(state.run.execs) >= EXECS_MAX:
+            raise state.refusal("create another exec", f"one run of the tests can have {EXECS_MAX}")
+        is_attached = handle is not None and not body.get("Detach") and any(map(body.get, _STREAMS))
+        if handle and is_attached:
+            shown = await self._hosts.get(host, f"/containers/{handle.container}/json")
+            inherited = shown["Config"]["Env"] if shown else ()
+            body["Env"] = environment_of_tests(state, body.get("Env") or (), inherited or ())
+            state.services_with_tests.add(handle.service)
+        answer = await self._hosts.send(host, with_body(request, body))
+        if created := json_of(answer):
+            state.run.execs[created["Id"]] = host
+            if is_attached:
+                state.run.attached_execs.append(created["Id"])
+        return answer
+
+    @route("POST", "/exec/{id}/start", "/exec/{id}/resize")
+    @route("GET", "/exec/{id}/json")
+    async def pass_to_exec(self, request: Request, identity: str) -> Answer:
+        """Pass a request on to the host of an exec."""
+        if (host := self._state.run.execs.get(identity)) is None:
+            raise NotFound(f"No such exec instance: {identity}")
+        is_stream = request.path.endswith("/start") and not request.json_body().get("Detach")
+        return await (self._hosts.hijack if is_stream else self._hosts.send)(host, request)
+
+
+def _is_of_shoal(name: str, labels: Mapping[str, str] | None) -> bool:
+    return name == f"/{CLIENT}" or (labels or {}).get(PROJECT_LABEL) == NAME
+
+
+def _matches(entry: Mapping[str, Any], wanted: filters.Filters) -> bool:
+    name = entry["Names"][0]
+    return (
+        filters.matches_labels(wanted, entry["Labels"] or {})
+        and filters.matches_pattern(wanted, "name", name, name.removeprefix("/"))
+        and filters.matches_prefix(wanted, "id", entry["Id"])
+        and filters.matches_exactly(wanted, "status", entry["State"])
+    )
+
+
+async def _until(stopped: asyncio.Event, work: Awaitable[Value]) -> Value | None:
+    """Return the result of some work, or cancel it and return None once a handle is stopped."""
+    working, waiting = asyncio.ensure_future(work), asyncio.ensure_future(stopped.wait())
+    try:
+        await asyncio.wait([working, waiting], return_when=asyncio.FIRST_COMPLETED)
+    finally:
+        working.cancel()
+        waiting.cancel()
+        await asyncio.wait([working, waiting])
+    return None if working.cancelled() else working.result()
+
+
+async def _pieces_until(
+    stopped: asyncio.Event, pieces: AsyncGenerator[bytes, None], last: bytes = b""
+) -> AsyncGenerator[bytes, None]:
+    """Yield the pieces of a stream. If a handle is stopped before its end, finish with ``last``."""
+    while piece := await _until(stopped, anext(pieces, b"")):
+        yield piece
+    if piece is None and last:
+        yield last

@@ -1,0 +1,182 @@
+"""Creates a real container for the tests, on a host where it finds its volumes, networks and neighbors."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from shoal.node.api.http import Answer, Request
+from shoal.node.errors import Unavailable
+from shoal.node.model.ids import OUTSIDE_VALUE, OUTSIDE_VARIABLE
+from shoal.node.model.mount import SOCKET
+from shoal.scenario.compose.names import SERVICE_LABEL, run_name
+from shoal.scenario.worlds.testbed import Unsupported
+from shoal.trial.engine.hosts import json_of, with_body
+from shoal.trial.engine.images import ImageRoutes
+from shoal.trial.engine.resources import key_of, real_name
+from shoal.trial.engine.state import EngineState
+
+OWN_MAX = 1000
+"""The most containers that one run of the tests can create."""
+_NAMESPACE_KEYS = ("NetworkMode", "PidMode", "IpcMode")
+_ON_EVERY_HOST = ("", "default", "bridge", "none")
+RESTARTING = "Shoal starts the project again, as your tests need it"
+
+
+def environment_of_tests(state: EngineState, own: Sequence[str], inherited: Sequence[str]) -> list[str]:
+    """Return the variables of a process of the tests, which would have ``inherited`` and then ``own``."""
+    added = {**state.settings.variables_for([*inherited, *own]), OUTSIDE_VARIABLE: OUTSIDE_VALUE}
+    kept = [entry for entry in own if entry.partition("=")[0] not in added]
+    return [*kept, *(f"{name}={value}" for name, value in added.items())]
+
+
+class ContainerCreator:
+    """Translates the names in the request for a container, and chooses its host."""
+
+    def __init__(self, state: EngineState, images: ImageRoutes, own_socket: str) -> None:
+        self._state, self._images, self._own_socket = state, images, own_socket
+
+    async def create(self, request: Request) -> Answer:
+        """Create the container, and remember it. Raises NodeError."""
+        state, body = self._state, copy.deepcopy(request.json_body())
+        if len(state.run.containers) >= OWN_MAX:
+            raise state.refusal("create another container", f"one run of the tests can have {OWN_MAX}")
+        options = body["HostConfig"] = body.get("HostConfig") or {}
+        service = (body.get("Labels") or {}).get(SERVICE_LABEL, "")
+        self._use_private_copies(options, service)
+        places = [
+            *await self._translate_volumes(options),
+            *await self._translate_containers(options),
+            *self._translate_networks(body),
+        ]
+        image = body.get("Image", "")
+        host = self._choose_host(places, service, await self._images.holders_of(image))
+        await self._images.bring_to(host, image)
+        shown = await state.hosts.get(host, f"/images/{image}/json") or {}
+        inherited = (shown.get("Config") or {}).get("Env") or ()
+        body["Env"] = environment_of_tests(state, body.get("Env") or (), inherited)
+        options["Mounts"] = [*(options.get("Mounts") or ()), *state.settings.mounts]
+        if options.get("IpcMode") == "host":
+            options["IpcMode"] = ""  # as for a service that shares its host's memory with nobody
+        answer = await state.hosts.send(host, with_body(request, body))
+        if created := json_of(answer):
+            state.run.containers[created["Id"]] = host
+        return answer
+
+    def _choose_host(self, places: Sequence[set[str]], service: str, holders: Mapping[str, str]) -> str:
+        """Return a host that is in all ``places``. If there is none, ask for a project on one host."""
+        state = self._state
+        possible = set(state.hosts.sockets).intersection(*places)
+        preferred = [*state.settings.project.hosts_of(service)[:1], *holders, *state.hosts.sockets]
+        if service not in state.settings.project.services_in_dependency_order:
+            preferred = [*holders, *state.hosts.sockets]
+        if host := next((host for host in preferred if host in possible), ""):
+            return host
+        declarations = state.settings.declarations
+        reason = "the tests start a container that must share a host with the project"
+        try:
+            if declarations.started.needs_one_host:
+                raise Unsupported("it must share a host with services whose constraints keep them apart")
+            declarations.ask_for(replace(declarations.latest, reason=reason, needs_one_host=True))
+        except Unsupported as error:
+            raise state.refusal("create a container", str(error)) from None
+        raise Unavailable(RESTARTING)
+
+    def _use_private_copies(self, options: dict[str, Any], service: str) -> None:
+        """Mount what the service itself mounts in place of the user's data, which must stay untouched."""
+        settings = self._state.settings
+        mounts = settings.deployed.model["services"].get(service, {}).get("volumes", ())
+        own_volumes = (None, *settings.project.model.get("volumes", ()))
+        copies = {
+            mount["target"]: _as_engine_mount(mount)
+            for mount in mounts
+            if mount["type"] == "volume" and mount.get("source") not in own_volumes
+        }
+        options["Binds"] = [bind for bind in options.get("Binds") or () if not copies.keys() & bind.split(":")[1:2]]
+        kept = [mount for mount in options.get("Mounts") or () if mount.get("Target") not in copies]
+        options["Mounts"] = [*kept, *copies.values()]
+
+    async def _translate_volumes(self, options: dict[str, Any]) -> list[set[str]]:
+        """Rename the project's volumes, and return the hosts that have each volume."""
+        state, names = self._state, []
+
+        def translated(source: str) -> str:
+            if source.startswith("/"):
+                return SOCKET if source == self._own_socket else source
+            names.append(real_name(state, "volumes", source))
+            return names[-1]
+
+        parts = (bind.partition(":") for bind in options["Binds"])
+        options["Binds"] = [translated(source) + colon + rest if colon else source for source, colon, rest in parts]
+        for mount in options["Mounts"]:
+            if mount.get("Source"):
+                mount["Source"] = translated(mount["Source"])
+        return [set(await state.hosts.get_from_all(f"/volumes/{name}")) or {state.home} for name in names]
+
+    async def _translate_containers(self, options: dict[str, Any]) -> list[set[str]]:
+        """Replace the handles in references to other containers, and return the host of each container."""
+        places = []
+
+        async def translated(term: str) -> str:
+            if handle := self._state.run.handles.find(term):
+                places.append({handle.host})
+                return handle.container
+            if hosts := await self._state.hosts.get_from_all(f"/containers/{term}/json"):
+                places.append(set(hosts))
+            return term
+
+        for key in _NAMESPACE_KEYS:
+            kind, _, term = (options.get(key) or "").partition(":")
+            if kind == "container":
+                options[key] = f"container:{await translated(term)}"
+        parts = [source.partition(":") for source in options.get("VolumesFrom") or ()]
+        options["VolumesFrom"] = [await translated(term) + colon + mode for term, colon, mode in parts]
+        return places
+
+    def _translate_networks(self, body: dict[str, Any]) -> Iterator[set[str]]:
+        """Rename the project's networks, and yield the hosts on which each network serves its purpose."""
+        state, options = self._state, body["HostConfig"]
+        endpoints = (body.get("NetworkingConfig") or {}).get("EndpointsConfig") or {}
+        mode = options.get("NetworkMode") or ""
+        for name in {mode, *endpoints}:
+            if name == "host":
+                yield self._hosts_with_all_ports()
+            elif not (name in _ON_EVERY_HOST or name.startswith("container:") or key_of(state, "networks", name)):
+                yield {state.home}
+        if any(entry.endswith("host-gateway") for entry in options.get("ExtraHosts") or ()):
+            yield self._hosts_with_all_ports()
+        options["NetworkMode"] = real_name(state, "networks", mode)
+        for endpoint in filter(None, endpoints.values()):
+            endpoint["Links"] = self._translate_links(endpoint.get("Links"))
+        options["Links"] = self._translate_links(options.get("Links"))
+        renamed = {real_name(state, "networks", name): endpoint for name, endpoint in endpoints.items()}
+        body["NetworkingConfig"] = {"EndpointsConfig": renamed}
+
+    def _translate_links(self, links: Sequence[str] | None) -> list[str]:
+        translated = []
+        for term, _, alias in (link.partition(":") for link in links or ()):
+            handle = self._state.run.handles.find(term)
+            translated.append(f"{handle.container if handle else term}:{alias or term}")
+        return translated
+
+    def _hosts_with_all_ports(self) -> set[str]:
+        """Return the hosts at whose own address all ports of the project are published."""
+        project, hosts = self._state.settings.project, set(self._state.hosts.sockets)
+        for name, service in project.services_in_dependency_order.items():
+            if service.get("ports") and project.hosts_of(name):
+                hosts &= set(project.hosts_of(name))
+        return hosts
+
+
+def _as_engine_mount(mount: Mapping[str, Any]) -> dict[str, Any]:
+    """Convert the mount of a private copy from the form of Compose to that of the Engine API."""
+    options = mount.get("volume", {})
+    return {
+        "Type": "volume",
+        "Source": run_name(mount["source"]),
+        "Target": mount["target"].replace("$$", "$"),
+        "ReadOnly": mount.get("read_only", False),
+        "VolumeOptions": {"NoCopy": options.get("nocopy", False), "Subpath": options.get("subpath", "").replace("$$", "$")},
+    }

@@ -1,0 +1,159 @@
+"""Compares the project that the tests' Compose commands define with the project that Shoal has started.
+
+Compose writes its files, env files and name into the labels of each container. With those, and with the
+environment of its process, `docker compose config` prints the project that the tests mean.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from shoal.cluster.testbed.compose import secrets
+from shoal.cluster.testbed.compose.refusals import describe_unsupported_keys
+from shoal.cluster.testbed.compose_files import compose_command, run_command
+from shoal.cluster.testbed.images.builds import with_prebuilt_images
+from shoal.masking.known import known_secrets
+from shoal.scenario.compose import deploy
+from shoal.scenario.compose.idle import ALL_PROFILES, with_services_enabled
+from shoal.scenario.compose.names import PROJECT_LABEL, SERVICE_LABEL, Model
+from shoal.scenario.compose.placed import without_keys
+from shoal.scenario.docker.commands import last_line
+from shoal.scenario.worlds.testbed import Unsupported
+
+FILES_LABEL, ENV_FILES_LABEL = f"{PROJECT_LABEL}.config_files", f"{PROJECT_LABEL}.environment_file"
+FOLDER_LABEL, HASH_LABEL = f"{PROJECT_LABEL}.working_dir", "com.docker.compose.config-hash"
+KNOWN_MAX = 1000
+
+
+@dataclass(frozen=True, slots=True)
+class Redefinition:
+    """The project as the tests need it."""
+
+    reason: str
+    model: Model
+    needs_one_host: bool = False
+    own_services: frozenset[str] = frozenset()
+    """The services that end by themselves, and that the tests start. Shoal does not start them."""
+
+
+class ProjectRedefined(Exception):
+    """The tests need another project than the running one, so Shoal must start again."""
+
+    def __init__(self, redefinition: Redefinition) -> None:
+        super().__init__(redefinition.reason)
+        self.redefinition = redefinition
+
+
+@dataclass(slots=True)
+class Declarations:
+    """Learns from the tests what the project is. ``started`` is the running project."""
+
+    started: Redefinition
+    named_files: tuple[Path, ...]
+    """The Compose files, if the user has named them. They win over a part of them that the tests name."""
+    is_fixed: bool = False
+    """Whether the experiments have begun, so that the project cannot change any more."""
+    wanted: Redefinition | None = None
+    _known: dict[tuple[str, ...], bool] = field(default_factory=dict)
+
+    @property
+    def latest(self) -> Redefinition:
+        """The project with all changes that the tests have asked for."""
+        return self.wanted or self.started
+
+    def ask_for(self, redefinition: Redefinition) -> None:
+        """Note that the project must start again. Raises Unsupported if it is too late for that."""
+        if self.is_fixed:
+            raise Unsupported(f"{redefinition.reason}, which they did not do in their first runs")
+        self.wanted = redefinition
+
+    async def learn(self, labels: Mapping[str, str], client: int, replica: int) -> bool:
+        """Take the labels of a container that the Compose process ``client`` creates. Raises Unsupported.
+
+        Return whether it is a service of the project. ``replica`` is its number, or 0 for `compose run`.
+        """
+        name = labels[SERVICE_LABEL]
+        key = name, labels.get(HASH_LABEL, ""), labels.get(FILES_LABEL, ""), str(replica)
+        if key not in self._known:
+            if len(self._known) >= KNOWN_MAX:
+                self._known.clear()
+            declared = await asyncio.to_thread(self._read_declared, labels, client)
+            self._known[key] = self._compare(declared, name, replica)
+        return self._known[key]
+
+    def _compare(self, declared: Model, name: str, replica: int) -> bool:
+        latest = self.latest
+        running = latest.model["services"]
+        if name not in declared["services"]:
+            raise Unsupported(f"its Compose files do not define {name} any more")
+        if self.named_files and running.keys().isdisjoint(declared["services"]):
+            return False  # a second project, which belongs to the tests
+        needed = [name] if replica else [*declared["services"][name].get("depends_on", ())]
+        model = _with_services(declared, [*running, *needed], latest.own_services, is_new=not running)
+        services = {other: _scaled_like(service, running.get(other)) for other, service in model["services"].items()}
+        if name in services and replica > deploy.replica_count(services[name]):
+            services[name] = _with_replicas(services[name], replica)
+        changed = [
+            other
+            for other in (name, *needed)
+            if other in services and _comparable(services[other]) != _comparable(running.get(other, {}))
+        ]
+        if changed:
+            model = {**model, "services": services}
+            if reason := next(describe_unsupported_keys(model), None):
+                raise Unsupported(reason)
+            how = f"define {changed[0]} otherwise" if changed[0] in running else f"also start {changed[0]}"
+            self.ask_for(Redefinition(f"the tests {how}", model, latest.needs_one_host, latest.own_services))
+        return name in services
+
+    def _read_declared(self, labels: Mapping[str, str], client: int) -> Model:
+        files = [Path(name) for name in labels.get(FILES_LABEL, "").split(",")]
+        if not all(file.is_absolute() and file.is_file() for file in files):
+            raise Unsupported("Compose has read it from no file that Shoal can read again: save it in a file")
+        if set(files) < set(self.named_files):
+            files = list(self.named_files)
+        try:
+            entries = Path(f"/proc/{client}/environ").read_bytes().split(b"\0")
+            folder = os.readlink(f"/proc/{client}/cwd")
+        except OSError as error:
+            raise Unsupported(f"the variables of its Compose process cannot be read: {error}") from None
+        variables = dict(os.fsdecode(entry).split("=", 1) for entry in entries if b"=" in entry)
+        variables.pop("DOCKER_CLI_PLUGIN_SOCKET", None)  # it leads to the docker command that has started it
+        options = ["--project-name", labels[PROJECT_LABEL], "--project-directory", labels[FOLDER_LABEL]]
+        options += [f"--file={file}" for file in files]
+        options += [f"--env-file={file}" for file in labels.get(ENV_FILES_LABEL, "").split(",") if file]
+        command = *compose_command(), *options, "--profile=*", "config", "--format=json"
+        done = run_command(*command, env=variables, cwd=folder)
+        if done.returncode:
+            raise Unsupported(f"Compose cannot read it: {known_secrets.mask_text(last_line(done.stderr))}")
+        model = json.loads(done.stdout)
+        secrets.learn_project_secrets(files, model, {}, lambda _: None)
+        return with_prebuilt_images(model)
+
+
+def _with_services(whole: Model, names: list[str], left_out: frozenset[str], *, is_new: bool) -> Model:
+    """Return the part of a project that has these services, and what they need."""
+    if is_new:
+        names = [*names, *(name for name, service in whole["services"].items() if not service.get("profiles"))]
+    empty = {**without_keys(whole, "networks", "volumes", "secrets", "configs"), "services": {}}
+    return with_services_enabled({**empty, ALL_PROFILES: whole}, set(names) - left_out)
+
+
+def _scaled_like(service: deploy.Service, running: deploy.Service | None) -> deploy.Service:
+    """Keep the replicas that an earlier `--scale` has asked for."""
+    count = deploy.replica_count(running) if running else 0
+    return _with_replicas(service, count) if count > deploy.replica_count(service) else service
+
+
+def _with_replicas(service: deploy.Service, count: int) -> deploy.Service:
+    return {**without_keys(service, "scale"), "deploy": {**service.get("deploy", {}), "replicas": count}}
+
+
+def _comparable(service: deploy.Service) -> Mapping[str, object]:
+    """Leave out the keys that depend on the active profiles, and do not change the container."""
+    return without_keys(service, "depends_on", "profiles")

@@ -1,0 +1,118 @@
+"""Serves the Engine API to the tests on this machine, and cleans up after each of their runs."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
+
+from shoal.node.api.app import ENGINE_HEADERS, error_response, strip_version_prefix
+from shoal.node.api.http import Answer, HijackResponse, Request, json_response
+from shoal.node.api.router import Router, collect_declared_routes, route
+from shoal.node.edge.http.engine_server import HttpServer
+from shoal.node.errors import NodeError, Unavailable
+from shoal.trial.engine.containers import ContainerRoutes
+from shoal.trial.engine.creation import ContainerCreator
+from shoal.trial.engine.events import EventRoutes
+from shoal.trial.engine.handles import Handles
+from shoal.trial.engine.hosts import Hosts, new_request
+from shoal.trial.engine.images import ImageRoutes
+from shoal.trial.engine.resources import ResourceRoutes
+from shoal.trial.engine.state import EngineSettings, EngineState, TestRun
+
+_PROBES = ("/_ping", "/version", "/info")
+"""Test runners and shells ask for these without using Docker."""
+
+
+class ProjectEngine:
+    """The application behind the socket of the tests."""
+
+    def __init__(self, hosts: Hosts, settings: EngineSettings, socket: Path) -> None:
+        self.state = state = EngineState(hosts, settings)
+        images, events = ImageRoutes(state), EventRoutes(state)
+        containers = ContainerRoutes(state, ContainerCreator(state, images, str(socket)), events)
+        subjects = self, containers, images, events, ResourceRoutes(state)
+        self._router = Router(found for subject in subjects for found in collect_declared_routes(subject))
+
+    def streams_request_body(self, request: Request) -> bool:
+        """Return whether the request's route takes its body as a stream."""
+        with suppress(NodeError):  # handle_request reports it
+            found = self._router.find_route(strip_version_prefix(request))
+            return found is not None and found[0].streams
+        return False
+
+    async def handle_request(self, request: Request) -> Answer:
+        """Answer a request. What has no route is refused."""
+        try:
+            request = strip_version_prefix(request)
+            self.state.is_used |= request.path not in _PROBES
+            if (found := self._router.find_route(request)) is None:
+                reason = "its engine offers only containers, images, networks and volumes, without BuildKit"
+                raise self.state.refusal(f"serve {request.method} /{request.path.split('/')[1]}", reason)
+            answer = await found[0].handler(request, *found[1])
+        except NodeError as error:
+            answer = error_response(error)
+        if isinstance(answer, HijackResponse):
+            return answer
+        return replace(answer, headers={**ENGINE_HEADERS, **answer.headers})
+
+    @route("HEAD", "/_ping")
+    @route("GET", *_PROBES, "/system/df", "/plugins", "/images/search", "/distribution/{name}/json")
+    @route("POST", "/auth")
+    async def pass_to_home(self, request: Request, *_: str) -> Answer:
+        """Pass on a request that changes nothing."""
+        return await self.state.hosts.send(self.state.home, request)
+
+    @route("POST", "/networks/prune", "/volumes/prune", "/images/prune", "/build/prune")
+    async def prune(self, _request: Request) -> Answer:
+        """Remove nothing: the next run of the tests needs all of it, and it ends with the cluster."""
+        return json_response({"SpaceReclaimed": 0})
+
+    async def set_paused(self, *, is_paused: bool) -> None:
+        """Stop or continue the tests that run in containers."""
+        await self._signal_execs(signal.SIGSTOP if is_paused else signal.SIGCONT)
+        await self._send_to_own_containers("POST", "/pause" if is_paused else "/unpause")
+
+    async def end_run(self) -> None:
+        """End all that a run of the tests has left, and show the next run a running project."""
+        state = self.state
+        await self._signal_execs(signal.SIGKILL)
+        await self._send_to_own_containers("DELETE", "", force="1", v="1")
+        for network in state.run.networks:
+            with suppress(Unavailable):
+                await state.hosts.send(state.home, new_request("DELETE", f"/networks/{network}"))
+        state.run = TestRun(Handles(state.settings.project))
+
+    async def _signal_execs(self, number: int) -> None:
+        run = self.state.run
+        for identity in list(run.attached_execs):
+            shown = await self.state.hosts.get(run.execs[identity], f"/exec/{identity}/json")
+            if shown and shown["Running"] and shown["Pid"]:
+                with suppress(ProcessLookupError):  # it has just ended
+                    os.killpg(shown["Pid"], number)  # an exec leads a session of its own
+
+    async def _send_to_own_containers(self, method: str, verb: str, **query: str) -> None:
+        async def send(identity: str, host: str) -> None:
+            with suppress(Unavailable):  # the container has ended with its host
+                await self.state.hosts.send(host, new_request(method, f"/containers/{identity}{verb}", **query))
+
+        await asyncio.gather(*(send(*placed) for placed in self.state.run.containers.items()))
+
+
+@asynccontextmanager
+async def serving(socket: Path, sockets: Mapping[str, Path], settings: EngineSettings) -> AsyncIterator[ProjectEngine]:
+    """Serve the tests at ``socket``, for a project on the hosts with these ``sockets``. Raises OSError."""
+    hosts = Hosts(sockets)
+    engine = ProjectEngine(hosts, settings, socket)
+    server = HttpServer(engine, socket, names_clients=True)
+    try:
+        await server.start()
+        yield engine
+    finally:
+        await server.stop()
+        await engine.end_run()
+        await hosts.close()

@@ -1,0 +1,103 @@
+"""Holds what the routes of the tests' engine share."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from shoal.node import errors
+from shoal.node.api import filters
+from shoal.node.api.http import Request
+from shoal.scenario.compose.names import PROJECT_LABEL
+from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.trial.engine.declaration import Declarations
+from shoal.trial.engine.handles import Handles
+from shoal.trial.engine.hosts import Hosts
+
+NOTES_MAX = 20
+NAMES_MAX = 100
+
+
+@dataclass(slots=True, kw_only=True)
+class EngineSettings:
+    """What the engine needs from the deployment of the project."""
+
+    project: DeployableComposeProject
+    deployed: DeployableComposeProject
+    """The project with the private copies of its data in place of the user's folders."""
+    declarations: Declarations
+    add_notes: Callable[..., None]
+    take_image: Callable[[str, str], None]
+    """Brings an image from the user's own engine to a host, if that engine has it. It blocks."""
+    variables_for: Callable[[Sequence[str]], Mapping[str, str]] = lambda _: {}
+    """Returns further variables for a process of the tests, which has this environment so far."""
+    mounts: Sequence[Mapping[str, Any]] = ()
+    """Further mounts for the containers of the tests."""
+
+
+@dataclass(slots=True)
+class TestRun:
+    """What one run of the tests has done."""
+
+    handles: Handles
+    containers: dict[str, str] = field(default_factory=dict)
+    """The host of each container that the tests have really created, by id."""
+    execs: dict[str, str] = field(default_factory=dict)
+    """The host of each exec, by id."""
+    attached_execs: list[str] = field(default_factory=list)
+    """The execs that run tests in a container of the project."""
+    networks: list[str] = field(default_factory=list)
+    """The ids of the networks that the tests have really created."""
+    aliases: dict[tuple[str, str], str] = field(default_factory=dict)
+    """The key in the Compose file, by "networks" or "volumes" and the name under which the tests made it."""
+
+
+class EngineState:
+    """The hosts, the project, and the current run of the tests."""
+
+    def __init__(self, hosts: Hosts, settings: EngineSettings) -> None:
+        self.hosts, self.settings = hosts, settings
+        self.run = TestRun(Handles(settings.project))
+        self.home = next(iter(hosts.sockets))
+        """The host of the tests' own containers, unless they must be elsewhere. No experiment hits it."""
+        self.is_used = False
+        self.has_removed_project = False
+        """Whether the tests have removed a container of the project, as `docker compose down` does."""
+        self.services_with_tests: set[str] = set()
+        """The services in whose containers the tests have run a command."""
+        self.started_services: set[str] = set()
+        """The services whose handles the tests have started."""
+        self._notes: set[str] = set()
+
+    def note(self, text: str) -> None:
+        """Tell the user how a request has been served, in the result."""
+        if len(self._notes) < NOTES_MAX:
+            self._notes.add(text)
+            self.settings.add_notes(text)
+
+    def refusal(self, what: str, because: str) -> errors.NodeError:
+        """Return the error for a request that cannot be served, and note it, since scripts hide errors."""
+        self.note(f"Shoal has refused to {what} for your tests, because {because}")
+        return errors.NotImplemented(f"shoal try refuses to {what}, because {because}")
+
+    def project_name_in(self, request: Request) -> str:
+        """Return the name of the project in a request's filters, and learn it; else the latest name."""
+        for label in filters.parse(request.query_value("filters")).get("label", ()):
+            key, _, name = label.partition("=")
+            if key == PROJECT_LABEL and name:
+                self.learn_project_name(name)
+        return self.project_name
+
+    def learn_project_name(self, name: str) -> None:
+        """Note that the tests call the project by this name now."""
+        names = self.run.handles.project_names
+        names.pop(name, None)
+        names[name] = None
+        if len(names) > NAMES_MAX:
+            del names[next(iter(names))]
+
+    @property
+    def project_name(self) -> str:
+        """The name by which the tests have last called the project."""
+        return next(reversed(self.run.handles.project_names))
