@@ -9,6 +9,7 @@ import pytest
 
 from shoal.cluster.simulated import recording
 from shoal.cluster.simulated.replay import replay
+from shoal.node.model.container import IMPOSSIBLE_PIDS
 from tests.promises.histories import User, stored
 from tests.promises.test_stored_data import lost
 from tests.support.choice import sampled
@@ -24,12 +25,24 @@ USUAL = [name for name in HISTORIES if name.endswith("0.3.0") or name.startswith
 """The oldest recordings need the most rules of replay. CI replays all."""
 
 
+def with_impossible_pids(shown):
+    """Correct the PIDs of stubs, which up to 0.7.0 could name an unrelated process of the machine."""
+    if isinstance(shown, list):
+        return [with_impossible_pids(entry) for entry in shown]
+    if not isinstance(shown, dict):
+        return shown
+    return {
+        key: value + IMPOSSIBLE_PIDS if key in ("Pid", "PID") and value else with_impossible_pids(value)
+        for key, value in shown.items()
+    }
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("name", sampled(HISTORIES, *USUAL))
 def test_a_recording_replays_to_the_same_state(tmp_path, name):
     (file := tmp_path / "old").write_text(HISTORIES[name]["recording"])
     with closing(replay(*recording.read(file))) as simulation:
-        assert list(lost(HISTORIES[name]["state"], User(simulation).state())) == []
+        assert list(lost(with_impossible_pids(HISTORIES[name]["state"]), User(simulation).state())) == []
 
 
 @pytest.mark.slow
