@@ -103,6 +103,13 @@ class SilentCallers:
     services: tuple[str, ...]
 
 
+@dataclass(frozen=True)
+class TestsAway:
+    """The tests could not run during the fault, because it has taken away the service in which they run."""
+
+    service: str
+
+
 class DamageControl(NamedTuple):
     """A run that a fault has interrupted without leaving a write half done, and a later run."""
 
@@ -316,6 +323,7 @@ Observation: TypeAlias = (
     | ProgramsSeen
     | Recovery
     | SilentCallers
+    | TestsAway
     | Breakage
     | FollowUps
     | ReplyLost

@@ -13,9 +13,19 @@ TESTS = "(tests)"
 """The caller that stands for the user's command, or for Shoal's HTTP probes. No service has this name."""
 
 Effect: TypeAlias = Literal[
-    "unaffected", "fails meanwhile", "hangs meanwhile", "stays broken", "crashes", "undecided"
+    "unaffected",
+    "recovers",
+    "not checked",
+    "fails meanwhile",
+    "hangs meanwhile",
+    "stays broken",
+    "crashes",
+    "undecided",
 ]
-"""What a fault does to the application. With "crashes", it recovers, but a program has crashed."""
+"""What a fault does to the application. With "crashes", it recovers, but a program has crashed.
+
+With "recovers", the tests could run only after the fault. With "not checked", they do not reach its target.
+"""
 
 
 class CallGraphEdge(msgspec.Struct, frozen=True, kw_only=True):

@@ -86,7 +86,7 @@ class ExperimentRunner:
             )
         run_tests = partial(stage.run_tests, tests, RUN_S_MAX)
         first = await wait_until_tests_pass(stage, run_tests, options, say)
-        baseline = await measure_baseline(stage, tests, options, first)
+        baseline = await measure_baseline(stage, tests, first)
         experiments = self._plan(stage, baseline)
         if doubt := baseline.usual.runs[-1].doubt:
             say(f"Warning: {doubt}. No error counts while that lasts; its experiment is repeated")
@@ -118,16 +118,24 @@ class ExperimentRunner:
         unseen = [name for name in hosts if services[name].get("network_mode") == "host"]
         if not stage.calls.is_complete_since(baseline.usual.runs[0].began):
             raise ExperimentsStopped("the tests cause too many calls to log them all: choose fewer tests")
+        running = running_services(project, baseline.jobs)
+        if stage.services_with_tests and baseline.unreached.issuperset(running):
+            raise ExperimentsStopped(
+                "the tests pass, but they have not reached a service of the project: "
+                "point them at one, or switch off their cache and their mocks"
+            )
         is_reached = any(link.caller == TESTS for link in baseline.links)
-        if options.command and not (is_reached or options.tester or unseen):
+        if options.command and not (is_reached or stage.services_with_tests or unseen):
             raise ExperimentsStopped(
                 "the tests pass, but they have not reached a published port of the project each time: "
                 "point them at localhost:PORT, switch off their cache, or run them in a service with --in"
             )
         if stage.junit and stage.junit.problem:
             recorder.add_notes(stage.junit.problem)
-        for name in running_services(project, baseline.jobs, options.tester):
-            if restart_policy(services[name]) == "no" and name in (options.services or services):
+        only_for_tests = baseline.services_with_tests & baseline.unreached  # such as `sleep infinity`
+        for name in running:
+            is_chosen = name in (options.services or services) and name not in only_for_tests
+            if is_chosen and restart_policy(services[name]) == "no":
                 recorder.add_finding(missing_restart_policy(name), ())
         plan = plan_experiments(project, baseline, options)
         if not plan.experiments:
@@ -135,7 +143,13 @@ class ExperimentRunner:
         if options.replayed is not None:
             return experiments_to_replay(options.replayed, plan.experiments)
         tried = {experiment.site.link for experiment in plan.experiments if experiment.site}
-        recorder.add_measurements(Measured(site, {}) for site in baseline.usual.sites if site.link in tried)
+        sites = (site for site in baseline.usual.sites if site.link in tried and not site.is_fixture)
+        recorder.add_measurements(Measured(site, {}) for site in sites)
+        if stores := baseline.stores_of_tests:
+            recorder.add_notes(
+                f"the tests call {' and '.join(stores)} directly, which counts as an application inside the "
+                f"tests: its calls are those of {project.idle[0] if project.idle else TESTS}"
+            )
         recorder.add_gaps(NotTested(f"the calls of {name}", "it uses its host's network") for name in unseen)
         recorder.add_gaps(plan.not_tested)
         return plan.experiments

@@ -20,7 +20,7 @@ from shoal.trial.judge.kinds import BROKEN_KINDS
 from shoal.trial.labels import for_display
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment, Method
-from shoal.trial.result import TryCommandResult
+from shoal.trial.result import TESTS, TryCommandResult
 
 _NAME = re.compile(r"(?:(?P<caller>\S+) -> )?(?P<services>[^:]+): (?P<fault>.+)")
 _OF_WHOLE_LINKS = (Method.SLOW, Method.DROP, Method.RESET, Method.LOSE_REPLIES)
@@ -78,12 +78,13 @@ def experiments_to_replay(finding: SavedFinding, planned: Sequence[Experiment]) 
     experiments: list[Experiment] = []
     known = {service for experiment in planned for service in experiment.services}
     links = {(experiment.caller, experiment.services) for experiment in planned}
-    for name in finding.experiments:
+    for written in finding.experiments:
+        name = _current_name(written, finding.tests_service, planned)
         parts = _NAME.fullmatch(name)
         method = parts and next((method for method in Method if _is_label_of(method, parts["fault"])), None)
         if not (parts and method and known.issuperset(services := tuple(parts["services"].split(", ")))):
             raise Unsupported(
-                f'this project has no experiment "{name}": run "{suggested_command("try")}" again'
+                f'this project has no experiment "{written}": run "{suggested_command("try")}" again'
             )
         wanted = Experiment(method, services, parts["caller"] or "")
         methods = _LOST_CALLS if method in _LOST_CALLS else (method,)
@@ -101,14 +102,28 @@ def experiments_to_replay(finding: SavedFinding, planned: Sequence[Experiment]) 
         if method in _OF_WHOLE_LINKS and (wanted.caller, wanted.services) in links:
             alike = [wanted]  # the plan leaves them out once Shoal can read the link
         needs_kept_connection = method in _OF_KEPT_CONNECTIONS
-        if not (alike or needs_kept_connection) and name == finding.experiments[0]:
+        if not (alike or needs_kept_connection) and written == finding.experiments[0]:
             raise Unsupported(
-                f'the tests cause no call for "{name}" any more: run "{suggested_command("try")}"'
+                f'the tests cause no call for "{written}" any more: run "{suggested_command("try")}"'
             )
         if method is Method.KILL_AFTER_WRITE:  # this measures how long the redelivery takes
             experiments.append(Experiment(Method.KILL_DURING_JOB, (wanted.caller,)))
         experiments += [other for other in alike if other.name == name] or alike
     return experiments
+
+
+def _current_name(name: str, tester: str, planned: Sequence[Experiment]) -> str:
+    """Return the name of an experiment that was saved when the tests counted as the service of `--in`."""
+    caller, arrow, rest = name.partition(" -> ")
+    if not arrow or caller != tester:
+        return name
+    names = [experiment.name for experiment in planned]
+    link = rest.partition(":")[0]
+    for start in (rest, f"{link}:"):
+        for candidate in (tester, TESTS):
+            if any(other.startswith(f"{candidate} -> {start}") for other in names):
+                return f"{candidate} -> {rest}"
+    return name
 
 
 def _is_label_of(method: Method, fault: str) -> bool:
@@ -122,11 +137,12 @@ def confirmations(finding: SavedFinding, result: TryCommandResult) -> list[str]:
         return [f"{for_display(row.name)}: {'; '.join(row.reasons)}" for row in result.rows if row.is_bad]
     kinds = next((kinds for kinds in _SAME_CAUSE if finding.kind in kinds), (finding.kind,))
     kinds += _WORSE_KINDS.get(finding.kind, ())
+    services = {finding.service, TESTS} if finding.service == finding.tests_service else {finding.service}
     return [
         " ".join([found.summary, *found.evidence, f"Remedy: {found.remedy}"])
         for found in result.findings
         if found.kind in kinds
-        and found.service == finding.service
+        and found.service in services
         and (not finding.callee or found.callee in ("", finding.callee) or found.kind == "lost-job")
     ]
 

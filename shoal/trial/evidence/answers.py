@@ -23,7 +23,7 @@ def has_met_error(run: UserTestsResult, usual: UsualCalls) -> bool:
     An error does not count if the tests have repeated the request, and have then got an answer.
     """
     requests = last_attempts(run, usual)
-    if not requests or any(map(usual.is_in_trouble, requests)):
+    if run.was_cut_off or not requests or any(map(usual.is_in_trouble, requests)):
         return True
     if run.was_turned_away and not _has_made_all_requests(requests, usual):
         return True

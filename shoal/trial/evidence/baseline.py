@@ -15,7 +15,7 @@ from shoal.trial.evidence.expected_writes import WriteCounter
 from shoal.trial.evidence.jobs import Mark, Message
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.evidence.usual import UsualCalls
-from shoal.trial.result import CallGraphEdge
+from shoal.trial.result import TESTS, CallGraphEdge
 
 Tests: TypeAlias = Mapping[str, model.ExecStep]
 """The test commands by name. The user's own test command has the empty name."""
@@ -49,6 +49,27 @@ class FaultFreeBaseline:
     """The calls of the usual runs, and of the time between and after them."""
     sessions: set[Link] = field(default_factory=set)
     """The links whose open connections may have a state."""
+    testers: tuple[str, ...] = (TESTS,)
+    """The callers that stand for the tests."""
+    services_with_tests: frozenset[str] = frozenset()
+    """What `Stage.services_with_tests` held after these runs."""
+    unreached: frozenset[str] = frozenset()
+    """The running services that get neither a request nor a job because of the tests."""
+
+    @cached_property
+    def stores_of_tests(self) -> list[str]:
+        """The services that an application inside the tests calls.
+
+        Tests that reach every service, and speak only HTTP, are plain clients.
+        """
+        own = [
+            site
+            for site in self.usual.sites
+            if site.link.caller in self.testers and site.link.callee not in self.usual.fronts
+            if not site.is_fixture
+        ]
+        has_application = "" in self.tests and (self.unreached or not all(site.traits.is_web for site in own))
+        return sorted({site.link.callee for site in own}) if has_application else []
 
     @cached_property
     def fetches(self) -> list[CallSite]:
@@ -78,12 +99,11 @@ class FaultFreeBaseline:
     @cached_property
     def writes(self) -> WriteCounter:
         """The writes that the tests cause in requests and in jobs."""
-        testers = {request.caller for request in self.usual.runs[-1].requests}
         of_jobs = {site for worker in self.idle for site in self.writes_of_job(worker) if not site.parent}
         sites = [
             site
             for site in self.usual.sites
-            if site.is_write and not site.is_blocking and site.link.caller not in testers
+            if site.is_write and not site.is_blocking and site.link.caller not in self.testers
             if site in of_jobs or site.serves_write or (site.parent and not site.kind)
         ]
         return WriteCounter(self.usual, sites, self.calls, self.is_routine)

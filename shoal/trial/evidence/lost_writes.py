@@ -31,7 +31,7 @@ SHORT_LIFETIME_S = 600.0
 def request_reported_as_done(faulted: FaultedRun, site: CallSite, usual: UsualCalls) -> Call | None:
     """Return the request that got its usual status although its write was lost, if the tests then failed."""
     run, fault, hit = faulted
-    if not run.problem or find_retry(hit, run.tree, usual) is not None:
+    if not run.problem or run.was_cut_off or find_retry(hit, run.tree, usual) is not None:
         return None
     # A later request may fail for lack of the data. It must not fail because the link is still broken.
     served = [call.began for call in run.calls if link_of(call) == link_of(hit) and not is_troubled(call)]

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import NamedTuple
 
 from shoal.cluster.calls.entries import Call, encloses
+from shoal.trial.evidence.timeline import Timeline
 from shoal.trial.evidence.tree import CallTree
 
 
@@ -29,6 +30,9 @@ class UserTestsResult:
     """Whether Shoal has paused the tests, which by itself can make them fail."""
     was_turned_away: bool = False
     """Whether a failed run could not connect to a service that it calls, which leaves no call."""
+    was_cut_off: bool = False
+    """Whether the container in which a failed run takes place was down, or has ended meanwhile."""
+    timeline: Timeline = field(default_factory=Timeline)
     calls: Sequence[Call] = ()
     """All calls that began during the run, in order."""
     requests: Sequence[Call] = ()

@@ -42,6 +42,8 @@ class CallSite:
     """How many writes of its kind come before it in its request; without a request, in a run."""
     is_in_job: bool = False
     """Whether it stands only for those calls of its kind that a worker makes after it has taken a job."""
+    is_fixture: bool = False
+    """Whether the tests make the call to prepare or check data, so that it is no part of the application."""
     is_write: bool = False
     """Whether it is tried as a write. An unread call is, unless it is made for a read."""
     is_effect_unknown: bool = False
@@ -108,22 +110,26 @@ class _Place(NamedTuple):
     kind: str
     parent: str
     is_one_way: bool
+    is_fixture: bool
     number: int
     turn: int
 
 
 def find_sites(
-    runs: Sequence[UserTestsResult], kind_of: Callable[[Call], str], regular: Collection[tuple[Link, str]]
+    runs: Sequence[UserTestsResult],
+    kind_of: Callable[[Call], str],
+    regular: Collection[tuple[Link, str]],
+    fixtures: Collection[Call],
 ) -> Iterator[CallSite]:
     """Yield the sites of the ``regular`` kinds of call, in the order of their calls."""
-    found = [_sites_of_run(run, kind_of, regular) for run in runs]
+    found = [_sites_of_run(run, kind_of, regular, fixtures) for run in runs]
     sites_by_run, (_, jobs) = [sites for sites, _ in found], found[-1]
-    numbers: Counter[tuple[Link, str, str, int]] = Counter()
+    numbers: Counter[object] = Counter()
     for place, site in sites_by_run[-1].items():
         alike = [sites[place] for sites in sites_by_run if place in sites]
         if len(alike) < len(runs) and (site.is_awaited or (site.is_write and not site.kind)):
             continue  # a call of the background has come here by chance
-        key = site.link, site.kind, site.parent, jobs[place]
+        key = site.link, site.kind, site.parent, site.is_fixture, jobs[place]
         if not (place.turn and numbers[key]):
             numbers[key] += 1
         # In some runs, a heartbeat comes before an unread call.
@@ -133,13 +139,16 @@ def find_sites(
 
 
 def _sites_of_run(
-    run: UserTestsResult, kind_of: Callable[[Call], str], regular: Collection[tuple[Link, str]]
+    run: UserTestsResult,
+    kind_of: Callable[[Call], str],
+    regular: Collection[tuple[Link, str]],
+    fixtures: Collection[Call],
 ) -> tuple[dict[_Place, CallSite], dict[_Place, int]]:
     """Return the sites of a run, and for each of them how often its worker had asked for a job before."""
     calls = [call for call in run.calls if is_work(call)]
     totals = Counter((link_of(call), kind_of(call), run.tree.awaiting_parent_of(call)) for call in calls)
     described = {call: _describe_call(call, run, kind_of) for call in calls}
-    loop_turns = _turns_of_loops(described)
+    loop_turns = _turns_of_loops({call: described[call] for call in calls if call not in fixtures})
     writes: Counter[object] = Counter()
     places: Counter[object] = Counter()
     earlier_kinds: defaultdict[Link, KindCounter] = defaultdict(KindCounter)
@@ -149,14 +158,15 @@ def _sites_of_run(
     jobs: dict[_Place, int] = {}
     for call, (site, request) in described.items():
         link, kind, number, turn = site.link, site.kind, 0, 0
-        earlier_writes = writes[link, kind, request]
+        scope = link, kind, request, call in fixtures
+        earlier_writes = writes[scope]
         if site.is_write and not site.is_blocking:
-            writes[link, kind, request] += 1
-            places[link, kind, request] += not loop_turns.get(call)
-            number = min(places[link, kind, request], PLACES_MAX if kind else UNREAD_TURNS)
-            if number == places[link, kind, request]:
+            writes[scope] += 1
+            places[scope] += not loop_turns.get(call)
+            number = min(places[scope], PLACES_MAX if kind else UNREAD_TURNS)
+            if number == places[scope]:
                 turn = min(loop_turns.get(call, 0), LOOP_TURNS - 1)
-        place = _Place(link, kind, site.parent, site.is_one_way, number, turn)
+        place = _Place(link, kind, site.parent, site.is_one_way, call in fixtures, number, turn)
         polls[link.caller] += site.is_blocking
         if (link, kind) in regular and place not in sites:
             jobs[place] = 0 if site.parent else polls[link.caller]
@@ -164,6 +174,7 @@ def _sites_of_run(
                 site,
                 skip=earlier_kinds[link].count_matches(kind or "*"),
                 earlier_writes=earlier_writes,
+                is_fixture=call in fixtures,
                 follows_write=request in requests_with_write,
                 per_request=totals[link, kind, run.tree.awaiting_parent_of(call)],
             )

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from shoal.cluster.calls.entries import ANSWERED, Call, Link, is_troubled, is_work, link_of
+from shoal.trial.evidence.fixtures import find_fronts, fixture_calls
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite, find_sites
 from shoal.trial.evidence.tree import CallTree
@@ -15,9 +16,16 @@ from shoal.trial.evidence.tree import CallTree
 class UsualCalls:
     """The calls of several passed runs of the tests."""
 
-    def __init__(self, runs: Sequence[UserTestsResult], between: Sequence[Sequence[Call]] = ()) -> None:
-        """``between`` has for each run the calls that began in the pause after it."""
+    def __init__(
+        self,
+        runs: Sequence[UserTestsResult],
+        between: Sequence[Sequence[Call]] = (),
+        callers: Collection[str] = (),
+    ) -> None:
+        """``between`` has the calls in the pause after each run. ``callers`` have ever called a service."""
         self.runs = runs
+        self.fronts = find_fronts(runs, callers)
+        """The services that the tests call, and that call others."""
         self._fixed_segments = set.intersection(
             *({segment for call in run.calls for segment in call.kind.split("/")} for run in runs)
         )
@@ -57,7 +65,8 @@ class UsualCalls:
             late = [call for call in writes if self.key_of(call) not in self.regular]
             runs.append(replace(run, calls=[*run.calls, *late]) if late else run)
         kinds = set.intersection(*(set(map(self.key_of, filter(is_work, run.calls))) for run in runs))
-        return list(find_sites(runs, self.kind_of, kinds))
+        fixtures = {call for run in self.runs for call in fixture_calls(run, self.fronts)}
+        return list(find_sites(runs, self.kind_of, kinds, fixtures))
 
     def kind_of(self, call: Call) -> str:
         """Return a call's kind, with `*` for each segment of its path that changes from run to run."""

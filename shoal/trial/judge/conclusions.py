@@ -15,7 +15,7 @@ from shoal.trial.findings import NotTested, ShownCall, TryFinding, Unexplained
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment
 from shoal.trial.records import ExperimentRecord
-from shoal.trial.result import Effect, ExperimentResultRow
+from shoal.trial.result import TESTS, Effect, ExperimentResultRow
 
 SHOWN_MAX, SHOWN_BEFORE = 16, 4
 """How many calls a finding shows, and how many of them come before the first fault."""
@@ -46,6 +46,14 @@ class Case:
         """The calls that the experiment aims at."""
         assert self.experiment.site is not None
         return self.experiment.site
+
+    @property
+    def name_of_tests(self) -> str:
+        """What a sentence calls the caller TESTS."""
+        is_application = (
+            self.experiment.caller == TESTS and self.experiment.service in self.baseline.stores_of_tests
+        )
+        return "the application inside the tests" if is_application else "the test command"
 
     def describe_event(self, target: str = "") -> str:
         """Describe the fault as a noun phrase: "a kill of redis"."""

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Iterator
 from typing import assert_never
 
 from msgspec.structs import replace
 
+from shoal.scenario.schema.saved_finding import ANY_FAILURE
 from shoal.trial import records
 from shoal.trial.evidence.runs import UserTestsResult, describe_failure
-from shoal.trial.findings import NotTested
+from shoal.trial.findings import NotTested, TryFinding
 from shoal.trial.judge import breakage, connections, jobs, programs, repetitions, writes
 from shoal.trial.judge.background import question_of_abandoned_job
 from shoal.trial.judge.causes import confirm_causes
@@ -26,7 +28,7 @@ from shoal.trial.judge.conclusions import (
 )
 from shoal.trial.judge.harm import find_harm
 from shoal.trial.judge.unexplained import is_explained, open_questions
-from shoal.trial.result import Effect, ExperimentResultRow
+from shoal.trial.result import TESTS, Effect, ExperimentResultRow
 
 
 def judge_experiment(case: Case) -> Judgement:
@@ -38,11 +40,14 @@ def judge_experiment(case: Case) -> Judgement:
             _add_conclusion(judgement, conclusion, case)
     _enforce_explanations(judgement, case)
     failure = next((run for run in record.runs if run.problem and not run.was_paused), None)
+    if any(run.was_cut_off for run in record.runs):
+        what = f"whether the tests pass during {case.describe_event()}"
+        judgement.gaps.append(NotTested(what, "the service in which they run has ended", kind=ANY_FAILURE))
     if failure is not None and failure.doubt and case.options.fail_on == "fails":
         judgement.undecided.append(_discounted(failure.doubt, describe_failure(failure)))
     has_result = bool(judgement.confirmed or judgement.undecided or judgement.questions)
     judgement.is_skipped = bool(record.all_of(records.NotMet)) and not has_result
-    judgement.row = _finished_row(judgement, record, failure)
+    judgement.row = _finished_row(judgement, case, failure)
     return judgement
 
 
@@ -68,6 +73,9 @@ def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclu
             yield breakage.judge_recovery(seen)
         case records.SilentCallers():
             yield RowFields({"silent_callers": seen.services})
+        case records.TestsAway():
+            what = f"whether the tests pass while {seen.service} is away"
+            yield NotTested(what, "they run there", kind=ANY_FAILURE)
         case records.KnownCause():
             yield from breakage.judge_known_cause(seen, case)
         case records.Leftovers() | records.FailedWithoutFault() | records.UnclearExit() | records.SecondTry():
@@ -109,6 +117,7 @@ def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclu
 def _add_conclusion(judgement: Judgement, conclusion: Conclusion, case: Case) -> None:
     match conclusion:
         case Confirmed():
+            conclusion = dataclasses.replace(conclusion, finding=_with_tests_named(conclusion.finding, case))
             if conclusion.doubt and conclusion.finding.id not in case.known:
                 judgement.undecided.append(_discounted(conclusion.doubt, conclusion.finding.summary))
             elif all(known.finding.id != conclusion.finding.id for known in judgement.confirmed):
@@ -132,14 +141,18 @@ def _add_conclusion(judgement: Judgement, conclusion: Conclusion, case: Case) ->
             assert_never(conclusion)
 
 
+def _with_tests_named(finding: TryFinding, case: Case) -> TryFinding:
+    name = case.name_of_tests
+    evidence = tuple(sentence.replace(TESTS, name) for sentence in finding.evidence)
+    return replace(finding, summary=finding.summary.replace(TESTS, name), evidence=evidence)
+
+
 def _discounted(doubt: str, seen: str) -> Undecided:
     return Undecided(f"{doubt}. So this does not count: {seen}", may_repeat=True)
 
 
-def _finished_row(
-    judgement: Judgement, record: records.ExperimentRecord, failure: UserTestsResult | None
-) -> ExperimentResultRow:
-    row, confirmed = judgement.row, judgement.confirmed
+def _finished_row(judgement: Judgement, case: Case, failure: UserTestsResult | None) -> ExperimentResultRow:
+    row, confirmed, record = judgement.row, judgement.confirmed, case.record
     reasons = [undecided.reason for undecided in judgement.undecided]
     reasons += [*(entry.finding.summary for entry in confirmed), *row.reasons]
     if restarted := sorted({restart.container for restart in record.restarts}):
@@ -149,7 +162,15 @@ def _finished_row(
         row = replace(row, failed_tests=shown.failed_tests, output=shown.output)
     if failure is not None and not reasons:
         reasons.append(f"the tests failed: {failure.problem}")
-    effect: Effect = "fails meanwhile" if failure or telling else "unaffected"
+    effect: Effect = "unaffected"
+    if unreached := sorted(case.baseline.unreached & {case.experiment.caller, *case.experiment.services}):
+        effect = "not checked"
+        reasons.append(f"the tests do not reach {' and '.join(unreached)}")
+    elif record.all_of(records.TestsAway) or any(run.was_cut_off for run in record.runs):
+        effect = "recovers"
+    # Tests that run in a service fail when it ends, however well the application works.
+    if telling or any(run.problem and not (run.was_paused or run.was_cut_off) for run in record.runs):
+        effect = "fails meanwhile"
     for entry in confirmed:
         effect = entry.effect or effect
     return replace(

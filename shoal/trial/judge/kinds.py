@@ -7,9 +7,8 @@ from typing import Any
 
 from shoal.scenario.schema.saved_finding import ERROR_KINDS
 from shoal.trial.findings import TryFinding
-from shoal.trial.judge.ids import finding_id, is_covered
+from shoal.trial.judge.ids import finding_id, is_accepted
 from shoal.trial.options import TryCommandOptions
-from shoal.trial.result import TESTS
 
 REMEDIES = {
     "stays-broken": "Reconnect after every error, and release what a failed call held.",
@@ -61,7 +60,7 @@ def new_finding(  # noqa: PLR0913 - the parts of an id
         service=service,
         callee=callee,
         call=call,
-        summary=summary.replace(TESTS, "the test command"),
+        summary=summary,
         remedy=remedy or REMEDIES[kind],
         **fields,
     )
@@ -69,7 +68,7 @@ def new_finding(  # noqa: PLR0913 - the parts of an id
 
 def fails_run(finding: TryFinding, options: TryCommandOptions) -> bool:
     """Return whether a finding fails the run under `--fail-on` and `--accept`."""
-    if is_covered(finding.id, options.accepted):
+    if is_accepted(finding.id, options):
         return False
     if finding.severity == "error" or options.fail_on == "warnings":
         return True

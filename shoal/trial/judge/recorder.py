@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import math
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -13,7 +14,7 @@ from shoal.masking.known import known_secrets
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.findings import CallProfile, NotTested, TryFinding, Unexplained
 from shoal.trial.judge.conclusions import Judgement, Measured, OpenQuestion
-from shoal.trial.judge.ids import broad_id, is_covered
+from shoal.trial.judge.ids import broad_id, is_accepted, is_covered
 from shoal.trial.judge.kinds import fails_run
 from shoal.trial.named_files import NamedFiles
 from shoal.trial.options import ExperimentProgressListener, TryCommandOptions
@@ -76,7 +77,8 @@ class ResultRecorder:
             seen.id for seen in self.result.unexplained
         ]
         for accepted in self._options.accepted:
-            covered = [exact for exact in reported if is_covered(exact, [accepted])]
+            only_this = dataclasses.replace(self._options, accepted=(accepted,))
+            covered = [exact for exact in reported if is_accepted(exact, only_this)]
             if len(covered) > 1:
                 self.add_notes(f"{accepted} covers {len(covered)} findings: {', '.join(covered)}")
             elif not (covered or self.result.stopped):
@@ -94,8 +96,11 @@ class ResultRecorder:
         self.add_findings(judgement)
         for question in judgement.questions:
             known_secrets.add_public_id(question.seen.id)
-            is_accepted = is_covered(question.seen.id, self._options.accepted)
-            seen = replace(question.seen, experiment=judgement.row.name, is_accepted=is_accepted)
+            seen = replace(
+                question.seen,
+                experiment=judgement.row.name,
+                is_accepted=is_accepted(question.seen.id, self._options),
+            )
             self._questions.append(OpenQuestion(seen, question.is_explained_by))
             self.named_files.keep(seen.output)
         self._publish_rows_and_questions()
@@ -112,7 +117,7 @@ class ResultRecorder:
             return
         finding = replace(
             finding,
-            is_accepted=is_covered(finding.id, self._options.accepted),
+            is_accepted=is_accepted(finding.id, self._options),
             fails_run=fails_run(finding, self._options),
             found_s=round(self.elapsed_s, 1),
         )
@@ -128,7 +133,7 @@ class ResultRecorder:
         findings = [finding for finding in self.result.findings if finding.id in row.findings]
         is_bad = any(finding.fails_run for finding in findings)
         if self._options.fail_on == "fails" and not any(finding.is_accepted for finding in findings):
-            is_bad |= row.effect not in ("unaffected", "undecided")
+            is_bad |= row.effect not in ("unaffected", "recovers", "not checked", "undecided")
         row = replace(row, is_bad=is_bad)
         if is_bad or row.findings:
             self.named_files.keep(row.output)

@@ -19,7 +19,13 @@ from shoal.trial.result import TESTS, ExperimentResultRow
 
 FAILED_IN_VIEW = "the tests failed on a further copy, whose files and output are not kept"
 WRONG_DATA_KINDS = ("unsafe-retry", "false-success", "repeated-job", "lost-job", "lasting-damage")
-_READ_FROM_CALLS = (records.KnownCause, records.Waited, records.ReplyLost, records.CallsFailed)
+_READ_FROM_CALLS = (
+    records.KnownCause,
+    records.Waited,
+    records.ReplyLost,
+    records.CallsFailed,
+    records.TestsAway,
+)
 """A failure of the tests hides no finding behind the gaps of these observations."""
 
 

@@ -27,6 +27,7 @@ UNREAD_SITES_MAX = 8
 UNREAD_PER_LINK_MAX = 24
 JOB_WRITES_MAX = 10
 READS_MAX = 8
+TESTS_END_TOO = "the tests run there, and would end with it"
 
 
 @dataclass(slots=True)
@@ -65,12 +66,12 @@ def plan_experiments(
     return planner.plan
 
 
-def running_services(project: DeployableComposeProject, jobs: set[str], tester: str) -> list[str]:
-    """Return the services that can be restarted: all but the jobs that have ended, and the tests."""
+def running_services(project: DeployableComposeProject, jobs: set[str]) -> list[str]:
+    """Return the services that can be restarted: all but the jobs that have ended, and the idle ones."""
     return [
         name
         for name in project.services_in_dependency_order
-        if name != tester and not jobs.issuperset(project.containers_of(name))
+        if name not in project.idle and not jobs.issuperset(project.containers_of(name))
     ]
 
 
@@ -98,8 +99,8 @@ class _Planner:
         self, project: DeployableComposeProject, baseline: FaultFreeBaseline, options: TryCommandOptions
     ) -> None:
         self._project, self._baseline, self._options = project, baseline, options
-        self._running = running_services(project, baseline.jobs, options.tester)
-        self._testers = TESTS, options.tester
+        self._running = running_services(project, baseline.jobs)
+        self._testers, self._with_tests = baseline.testers, baseline.services_with_tests
         self.targets = [name for name in self._running if not options.services or name in options.services]
         self.links = [link for link in baseline.links if link.caller in (*self._running, *self._testers)]
         self._inner = [link for link in self.links if link.caller != TESTS and link.callee in self._running]
@@ -126,7 +127,12 @@ class _Planner:
         project = self._project
         inbound = [link for link in self._inner if link.callee == service]
         self._add(Method.KILL, service)
-        if service in self._baseline.workers:
+        if service in self._baseline.unreached:
+            checks = "no test" if "" in self._baseline.tests else "no health check or request"
+            self._leave_out(f"whether {service} works", f"Shoal saw {checks} cause a call or a job there")
+        elif service in self._baseline.workers and service in self._with_tests:
+            self._leave_out(f"a kill or stop of {service} during a job", TESTS_END_TOO)
+        elif service in self._baseline.workers:
             self._add_jobs(service)
         elif any(site.is_blocking and site.link.caller == service for site in self._baseline.usual.sites):
             self._leave_out(
@@ -137,10 +143,11 @@ class _Planner:
         if not all(is_readable(link) for link in inbound if link.is_used):
             self._add(Method.FREEZE, service)
         # Callers that keep no connection cannot tell these faults from a kill.
-        if any(link.is_kept_open for link in inbound):
-            self._add(Method.QUIET_RESTART, service)
+        if kept := [link for link in inbound if link.is_kept_open and self._can_notice_faults(link)]:
+            if any(link.caller not in self._baseline.unreached for link in kept):
+                self._add(Method.QUIET_RESTART, service)
             self._add(Method.REPEATED_RESTART, service)
-            if self._options.tester and project.node_of(service) in project.hosts_of(self._options.tester):
+            if any(project.node_of(service) in project.hosts_of(name) for name in project.idle):
                 self._leave_out(f"the loss of the host of {service}", "the tests run there")
             else:
                 self._add(Method.LOSE_HOST, service)
@@ -149,8 +156,14 @@ class _Planner:
             for site in self._baseline.usual.sites
             if site.link.caller == service and site.is_awaited and site.parent
         ]
-        if awaited:
+        if awaited and service in self._with_tests:
+            self._leave_out(f"a stop of {service} during a request", TESTS_END_TOO)
+        elif awaited:
             self._add(Method.SHUTDOWN, service, site=min(awaited, key=lambda site: site.is_write))
+
+    def _can_notice_faults(self, link: CallGraphEdge) -> bool:
+        """Return False for a caller that only keeps a connection, which neither it nor a test uses."""
+        return link.is_used or link.caller not in self._baseline.unreached
 
     def _add_jobs(self, worker: str) -> None:
         self._add(Method.KILL_DURING_JOB, worker)
@@ -169,31 +182,65 @@ class _Planner:
             self._leave_out(calls, "the tests cause none")
             return
         sites = [site for site in self._baseline.usual.sites if site.link == (link.caller, link.callee)]
-        if link.caller == TESTS or link.caller in self._project.idle:
-            # A test that calls a front end only fails; an application inside the tests can go wrong.
-            if self.is_caller(link.callee):
-                return
-            sites = [site for site in sites if site.is_write or not site.traits.is_web]
+        if link.caller in self._testers and not (sites := self._sites_in_tests(link, sites)):
+            return
         self._add_writes(link, [site for site in sites if site.is_write])
         self._add_unread_writes(link, [site for site in sites if site.is_write and not site.kind])
         self._add_reads_and_holds(link, sites)
         if link.caller == TESTS:
+            if link.callee in self._baseline.stores_of_tests:
+                what = f"the timeout of {TESTS} for connecting to {link.callee}"
+                self._leave_out(what, "Shoal sees a connection of the tests only when it arrives")
             return
-        self._add_connecting(link, sites)
         self._add_first_reconnection(link, sites)
         for site in self._baseline.fetches:
             if site.link == (link.caller, link.callee):
                 self._add(Method.LOSE_JOB, link.callee, link.caller, site)
+        self._add_faults_of_packets(link, sites)
+        if link.is_kept_open and link.caller not in self._baseline.unreached:
+            self._add(Method.DROP_IDLE, link.callee, link.caller)
+
+    def _sites_in_tests(self, link: CallGraphEdge, sites: Sequence[CallSite]) -> list[CallSite]:
+        """Return the tests' own calls that can go wrong. A test that calls a front end only fails."""
+        if link.callee in self._baseline.usual.fronts:
+            return []
+        own = [site for site in sites if not site.is_fixture]
+        if sites and not own:
+            self._leave_out(
+                f"the tests' own calls to {link.callee}",
+                "Shoal takes them for fixtures, which prepare or check data",
+            )
+        is_application = link.callee in self._baseline.stores_of_tests
+        return [site for site in own if is_application or site.is_write or not site.traits.is_web]
+
+    def _add_faults_of_packets(self, link: CallGraphEdge, sites: Sequence[CallSite]) -> None:
+        """Add the faults that choose their packets by container, and not by process."""
+        is_asked_for = self._options.fail_on in ("hangs", "fails") or self._options.replayed is not None
+        waiting = [site for site in sites if site.is_awaited or site.is_one_way or is_asked_for]
+        methods = []
         if not (is_readable(link) and sites):
-            methods = [Method.SLOW, Method.DROP]
+            methods += [Method.SLOW, Method.DROP]
             if link.ports:
                 methods.append(Method.RESET)
             if link.ports and not (sites and all(site.is_one_way for site in sites)):
                 methods.append(Method.LOSE_REPLIES)
-            for method in methods:
-                self._add(method, link.callee, link.caller)
-        if link.is_kept_open:
-            self._add(Method.DROP_IDLE, link.callee, link.caller)
+        is_used_by_tests = any((other.caller, other.callee) == (TESTS, link.callee) for other in self.links)
+        if (waiting or methods) and link.caller in self._with_tests and is_used_by_tests:
+            faults = "delayed or dropped packets" if methods else "an unanswered connection"
+            self._leave_out(
+                f"{faults} from {link.caller} to {link.callee}",
+                f"that would also hit the tests, which run in {link.caller}",
+            )
+            return
+        if waiting:
+            self._add(
+                Method.HOLD_CONNECT, link.callee, link.caller, max(waiting, key=lambda site: site.is_awaited)
+            )
+        for method in methods:
+            self._add(method, link.callee, link.caller)
+
+    def _is_plain_client(self, link: CallGraphEdge) -> bool:
+        return link.caller == TESTS and link.callee not in self._baseline.stores_of_tests
 
     def _add_writes(self, link: CallGraphEdge, writes: Sequence[CallSite]) -> None:
         usual, between = self._baseline.usual, f"from {link.caller} to {link.callee}"
@@ -201,6 +248,7 @@ class _Planner:
         sites_by_kind: dict[str, list[CallSite]] = {}
         for site in writes:
             sites_by_kind.setdefault(site.kind, []).append(site)
+        seen -= {(site.link, site.kind) for site in usual.sites if site.is_fixture}
         seen |= {(site.link, site.kind) for site in writes if site.kind}
         for kind in sorted(kind for pair, kind in seen if pair == Link(link.caller, link.callee)):
             sites = sites_by_kind.get(kind, [])
@@ -214,7 +262,7 @@ class _Planner:
                     self._add(Method.LOSE_REPLY, link.callee, link.caller, site)
                 if site.is_awaited or site is sites[0] or site in self._writes_of_jobs:
                     self._add(Method.LOSE_REQUEST, link.callee, link.caller, site)
-                if site.traits.can_be_answered and link.caller != TESTS:
+                if site.traits.can_be_answered and not self._is_plain_client(link):
                     self._add(Method.ANSWER_503, link.callee, link.caller, site)
 
     def _add_unread_writes(self, link: CallGraphEdge, writes: Sequence[CallSite]) -> None:
@@ -238,14 +286,6 @@ class _Planner:
             self._add(method, link.callee, link.caller, site)
             if site.is_awaited or site in self._writes_of_jobs:
                 self._add(Method.LOSE_ONCE, link.callee, link.caller, site)
-
-    def _add_connecting(self, link: CallGraphEdge, sites: Sequence[CallSite]) -> None:
-        """Measure the timeout for connecting where a request waits for it, or where the user asks for it."""
-        is_asked_for = self._options.fail_on in ("hangs", "fails") or self._options.replayed is not None
-        chosen = [site for site in sites if site.is_awaited or site.is_one_way or is_asked_for]
-        if chosen:
-            site = max(chosen, key=lambda site: site.is_awaited)
-            self._add(Method.HOLD_CONNECT, link.callee, link.caller, site)
 
     def _add_first_reconnection(self, link: CallGraphEdge, sites: Sequence[CallSite]) -> None:
         """Break a session at the first read that follows a write."""
@@ -295,7 +335,7 @@ class _Planner:
                 fault = "held" if (site.link, site.kind) in self._fetches else "lost or held"
                 what = f"a {fault} reply to {site.kind} from {link.caller} to {link.callee}"
                 self._leave_out(what, "it waits by design")
-            is_of_test = link.caller == TESTS and site.traits.is_web
+            is_of_test = self._is_plain_client(link) and site.traits.is_web
             if not (site.is_blocking or is_of_test) and (site.kind or site.is_awaited):
                 kind = "" if site.traits.has_one_timeout else site.kind
                 held.setdefault((kind, site.is_write and bool(site.kind)), site)
@@ -327,6 +367,7 @@ class _Planner:
             link.callee
             for link in chosen
             if link.is_kept_open or (link.caller, link.callee) in self._baseline.connects_after_s
+            if self._can_notice_faults(link)
         }
         self._add_groups(Method.LONG_OUTAGE, connected - of_jobs)
         self._add_groups(Method.LONG_OUTAGE, of_jobs)  # in an outage of the others, no job would reach them
@@ -334,6 +375,9 @@ class _Planner:
 
     def _add_groups(self, method: Method, servers: Collection[str]) -> None:
         leaves_first = sorted(servers, key=lambda name: (self.is_caller(name), name))
-        self.plan.experiments += [
-            Experiment(method, group) for group in independent_groups(leaves_first, self._inner)
-        ]
+        # The tests say nothing about these, and must not seem to do so in the row of a group.
+        apart = self._with_tests | self._baseline.unreached
+        groups = [(name,) for name in leaves_first if name in self._with_tests]
+        for names in (set(servers) - apart, set(servers) & apart - self._with_tests):
+            groups += independent_groups([name for name in leaves_first if name in names], self._inner)
+        self.plan.experiments += [Experiment(method, group) for group in groups]

@@ -36,8 +36,7 @@ async def lose_job(trial: Trial) -> None:
         return all(call.fault for call in polls() if call.outcome == "pending")
 
     def has_lost_job() -> bool:
-        testers = {request.caller for request in trial.usual.runs[-1].requests}
-        requests = [call for call in stage.calls.calls_between(began) if call.caller in testers]
+        requests = [call for call in stage.calls.calls_between(began) if call.caller in stage.testers]
         writes = [request for request in requests if request.may_write] or requests
         ends = (call.ended for call in polls() if call.fault == fault and call.ended is not None)
         return bool(writes) and any(end >= writes[0].began for end in ends)
@@ -63,8 +62,8 @@ async def lose_job(trial: Trial) -> None:
 
 async def find_abandoned_jobs(trial: Trial) -> list[JobAbandoned]:
     """After an outage, wait for the workers to make the calls that their jobs lack. No new job may come."""
-    stage, usual, run = trial.stage, trial.usual, trial.record.runs[-1]
-    if not run.problem or has_met_error(run, usual):
+    stage, usual, run = trial.stage, trial.usual, next(reversed(trial.runs_since_begin), None)
+    if run is None or not run.problem or has_met_error(run, usual):
         return []
     needed = {
         site.link: site

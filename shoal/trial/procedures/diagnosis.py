@@ -118,11 +118,7 @@ async def _restart_until_repaired(trial: Trial, broken: Breakage) -> None:
     """Note which services have been restarted in vain, and whose restart has helped, if any."""
     copy, stage = trial.copy, trial.stage
     suspects = rank_suspects(
-        [
-            name
-            for name in running_services(copy.project, trial.shared.jobs, "")
-            if name not in copy.project.idle
-        ],
+        running_services(copy.project, trial.shared.jobs),
         broken.symptoms,
         [Link(link.caller, link.callee) for link in trial.baseline.links],
         {*trial.experiment.services, *broken.moved},

@@ -11,7 +11,6 @@ from shoal.trial.evidence.waits import (
 from shoal.trial.procedures.recovery import recover
 from shoal.trial.procedures.trial import RUNS_MAX, NotMade, Trial
 from shoal.trial.records import ReplyMixedUp
-from shoal.trial.result import TESTS
 
 
 async def reply_late(trial: Trial) -> None:
@@ -63,6 +62,6 @@ async def _run_behind_held_reply(trial: Trial, *, until_next_request: bool) -> U
 
 async def _recover_with_new_connections(trial: Trial, *, needs_restart: bool) -> None:
     caller = trial.site.link.caller
-    if needs_restart and caller not in (TESTS, trial.options.tester):  # it may stay one reply behind for ever
+    if needs_restart and caller not in trial.stage.testers:  # it may stay one reply behind for ever
         await trial.restart(trial.copy.containers_of([caller]))
     await recover(trial)

@@ -12,7 +12,6 @@ from shoal.trial.evidence.sites import CallSite
 from shoal.trial.plan.experiment import Method
 from shoal.trial.procedures.trial import Trial
 from shoal.trial.records import DamageControl
-from shoal.trial.result import TESTS
 
 INTERRUPTIONS_MAX = 3
 
@@ -30,7 +29,7 @@ async def interrupt_tests_harmlessly(trial: Trial) -> None:
     if trial.shared.leftover_failures is not None:
         return
     trial.shared.say("Checking whether the tests fail on their own leftovers")
-    testers, signatures = (TESTS, trial.options.tester), set()
+    testers, signatures = trial.stage.testers, set()
     writes = [site for site in trial.usual.sites if site.link.caller in testers and site.is_write]
     for site in writes[1:][-INTERRUPTIONS_MAX:]:
         control = await _interrupt_tests(trial, LoseRequestStep(**trial.scope_of(site)))

@@ -21,7 +21,8 @@ from shoal.trial.procedures.exits import restart_stopped_programs, services_that
 from shoal.trial.procedures.recovery import recover
 from shoal.trial.procedures.timeouts import drop_new_connections
 from shoal.trial.procedures.trial import HANG_S, RUNS_MAX, UNTOUCHED, Trial, in_background
-from shoal.trial.records import Breakage
+from shoal.trial.records import Breakage, TestsAway
+from shoal.trial.result import TESTS
 from shoal.trial.stage.stage import POLL_S, UNTIL_HEALED, Inconclusive
 
 FAULT_S_MIN, FAULT_RUNS_MAX = 1.5, 8
@@ -61,7 +62,7 @@ async def _interrupt(trial: Trial, lasts_s: float = 0.0) -> None:
     copy, method = trial.copy, trial.experiment.method
     away = copy.containers_of(trial.experiment.services)
     if method is Method.KILL_REPLICA:
-        away = away[:1]
+        away = away[-1:] if away[0] in trial.stage.containers_with_tests else away[:1]
     step_class = model.PauseStep if method is Method.FREEZE else model.KillStep
     async with _without_avoided_connections(trial):
         await copy.wait_for_turn()
@@ -104,7 +105,7 @@ async def lose_host(trial: Trial) -> None:
     """Cut the power of a service's host, so that its connections end without a packet."""
     copy, stage = trial.copy, trial.stage
     host = copy.project.node_of(trial.experiment.service)
-    services = running_services(copy.project, trial.shared.jobs, trial.options.tester)
+    services = running_services(copy.project, trial.shared.jobs)
     away = [name for name in copy.containers_of(services) if stage.run.docker.containers[name].node == host]
     trial.restarted |= set(map(copy.service_of, away))
     await _test_and_heal(trial, await trial.inject(model.KillStep(node=host, **UNTIL_HEALED)), away)
@@ -217,7 +218,7 @@ def plan_follow_ups(trial: Trial) -> list[Experiment]:
 
 def _links_to_targets(trial: Trial) -> list[Link]:
     copy = trial.copy
-    running = running_services(copy.project, trial.shared.jobs, trial.options.tester)
+    running = running_services(copy.project, trial.shared.jobs)
     targets = trial.experiment.services
     return [
         Link(link.caller, link.callee)
@@ -228,11 +229,11 @@ def _links_to_targets(trial: Trial) -> list[Link]:
 
 def _link_fault(trial: Trial, *, has_missed: bool) -> model.AnyStep:
     copy, experiment = trial.copy, trial.experiment
-    ends = experiment.caller, experiment.service
+    ends, with_tests = (experiment.caller, experiment.service), trial.stage.containers_with_tests
     link = next(link for link in trial.baseline.links if (link.caller, link.callee) == ends)
     ports = tuple(sorted({*link.ports, *link.udp_ports}))  # they spare the calls that go the other way
     scope = {
-        "containers": copy.containers_of([link.caller]),
+        "containers": copy.containers_of([link.caller]) if link.caller != TESTS else with_tests,
         "to": copy.containers_of([link.callee]),
         "ports": ports if len(ports) <= PORTS_MAX else (),
         **UNTIL_HEALED,
@@ -252,6 +253,11 @@ def _link_fault(trial: Trial, *, has_missed: bool) -> model.AnyStep:
 async def _test_and_heal(trial: Trial, fault: str, away: Sequence[str], lasts_s: float = 0.0) -> None:
     """Run the tests, and end the fault when they end or hang, but not before ``lasts_s`` seconds."""
     stage, began = trial.stage, trial.stage.now()
+    if with_tests := [name for name in stage.containers_with_tests if name in away]:
+        trial.note(TestsAway(trial.copy.service_of(with_tests[0])))
+        await stage.sleep(max(FAULT_S_MIN, lasts_s))
+        await trial.heal(fault)
+        return
 
     async def test_repeatedly() -> None:
         while True:

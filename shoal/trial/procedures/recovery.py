@@ -186,7 +186,7 @@ async def _deadline(trial: Trial, after: Sequence[UserTestsResult]) -> float:
 async def _wait_for_silent_callers(trial: Trial) -> None:
     """Note the callers that shun a service although the tests pass, as a balancer does after a failover."""
     copy, stage = trial.copy, trial.stage
-    callers = running_services(copy.project, trial.shared.jobs, trial.options.tester)
+    callers = running_services(copy.project, trial.shared.jobs)
     expected = {
         link
         for link, _ in trial.usual.regular

@@ -43,7 +43,7 @@ REDELIVERY_FACTOR, REDELIVERY_MARGIN_S = 1.5, 2.0
 
 async def kill_after_write(trial: Trial) -> None:
     """Kill a worker when a write is done, before it learns that. The control kills it before the write."""
-    worker, tester = trial.experiment.caller, trial.options.tester
+    worker = trial.experiment.caller
     findings = trial.shared.recorder.result.findings
     lost = [found for found in findings if (found.kind, found.service) == ("lost-job", worker)]
     if lost := list(filter(_spares_kills, lost)):
@@ -53,7 +53,7 @@ async def kill_after_write(trial: Trial) -> None:
         raise NotMade(NO_REDELIVERY)
     if "" not in trial.baseline.tests:
         raise NotMade("only tests of yours can notice a job that is done twice")
-    if any((link.caller, link.callee) == (worker, tester) for link in trial.baseline.links):
+    if not _needed_by(worker, trial).isdisjoint(trial.stage.services_with_tests):
         raise NotMade(f"Shoal must pause the tests, and {worker} needs the service in which they run")
     attempt = partial(_interrupt_at_write, trial, is_done=True)
     first = await attempt()
@@ -63,6 +63,14 @@ async def kill_after_write(trial: Trial) -> None:
     else:
         trial.note(Repetition(first))
         await recover(trial)
+
+
+def _needed_by(worker: str, trial: Trial) -> set[str]:
+    """Return a worker and the services that it calls, directly or not."""
+    needed = {worker}
+    while more := {link.callee for link in trial.baseline.links if link.caller in needed} - needed:
+        needed |= more
+    return needed
 
 
 def _spares_kills(found: TryFinding) -> bool:

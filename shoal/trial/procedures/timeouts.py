@@ -30,6 +30,7 @@ from shoal.trial.procedures.lost_replies import examine_retry
 from shoal.trial.procedures.recovery import recover
 from shoal.trial.procedures.trial import HANG_S, RUNS_MAX, NotMade, Trial, in_background
 from shoal.trial.records import NotMet, Waited
+from shoal.trial.result import TESTS
 from shoal.trial.stage.stage import UNTIL_HEALED
 
 POLL_S, NOTICE_S = 0.1, 10.0
@@ -101,6 +102,8 @@ class _Wait(ABC):
         stage, request = self.trial.stage, self.request()
         if request is None or not request.traits.cancels_by_closing:
             return
+        if request.caller == TESTS and request.callee in stage.services_with_tests:
+            return  # no fault of packets reaches a container's loopback
         if self.shield and request.outcome in ANSWERED:  # the connection may get another request
             await stage.heal(self.shield)
             self.shield = ""

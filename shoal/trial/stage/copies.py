@@ -22,7 +22,6 @@ from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment
 from shoal.trial.plan.schedule import Schedule
 from shoal.trial.records import ExperimentRecord
-from shoal.trial.result import TESTS
 from shoal.trial.stage.fault_free import pause_after, wait_until_tests_pass
 from shoal.trial.stage.repeats import Repeats
 from shoal.trial.stage.stage import POLL_S, ExperimentsStopped, Stage
@@ -171,7 +170,7 @@ class ProjectCopy:
         """Run the tests once. A run in which tests have skipped themselves has not passed."""
         run = await self._run_and_check_tests(without, extra_s)
         if run.problem:
-            run = replace(run, was_turned_away=await self._was_turned_away(run, without))
+            run = await self._with_absences(run, without)
         self.passes += not run.problem
         self.stage.runs.append(run)
         is_local = any(step.local for step in self.shared.baseline.tests.values())
@@ -195,23 +194,18 @@ class ProjectCopy:
             return run
         if skipped := usual.skipped_tests(run):
             return replace(run, problem="tests have skipped themselves", failed_tests=skipped)
-        are_requests_known = self.shared.options.tester in (
-            "",
-            *self.project.idle,
-        )  # else a server makes some
-        if are_requests_known and run.passed_tests is None and usual.has_given_up_early(run):
+        if run.passed_tests is None and usual.has_given_up_early(run):
             await stage.sleep(POLL_S)  # the log can be late
             run = stage.with_calls(run)
             if usual.has_given_up_early(run):
                 return replace(run, problem="they ended without their usual requests, as skipped tests do")
         return run
 
-    async def _was_turned_away(self, run: UserTestsResult, away: Collection[str]) -> bool:
-        """Return whether a service that the tests call was down, or has not accepted their connection."""
-        testers, stage = (TESTS, self.shared.options.tester), self.stage
+    async def _with_absences(self, run: UserTestsResult, away: Collection[str]) -> UserTestsResult:
+        """Note whether a failed run has lacked a service that the tests call, or one in which they run."""
+        testers, stage = self.stage.testers, self.stage
         attempts = (flow for flow in stage.calls.connections() if flow.opened >= run.began)
-        if any(flow.caller in testers and not (flow.is_accepted or flow.used) for flow in attempts):
-            return True
+        is_refused = any(flow.caller in testers and not (flow.is_accepted or flow.used) for flow in attempts)
         fronts = self.containers_of(
             link.callee for link in self.shared.baseline.links if link.caller in testers
         )
@@ -221,7 +215,9 @@ class ProjectCopy:
             for program in printed.programs
             if program.running_since is not None
         }
-        return any(name in away or starts.get(name, math.inf) > run.began - PUBLISH_S for name in fronts)
+        is_down = any(name in away or starts.get(name, math.inf) > run.began - PUBLISH_S for name in fronts)
+        was_cut_off = any(starts.get(name, math.inf) > run.began for name in stage.containers_with_tests)
+        return replace(run, was_turned_away=is_refused or is_down or was_cut_off, was_cut_off=was_cut_off)
 
     async def wait_until_listening(self, services: Collection[str], limit_s: float = 0.0) -> bool:
         """Wait until services accept connections on their usual ports; False if they do not in time."""

@@ -12,10 +12,11 @@ from shoal.trial.evidence.background import links_with_sessions
 from shoal.trial.evidence.baseline import FaultFreeBaseline, Tests
 from shoal.trial.evidence.graph import call_graph_edges, calls_at_start
 from shoal.trial.evidence.jobs import Message, job_marks, messages_of
+from shoal.trial.evidence.reach import reached_services
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.options import START_FACTOR, TryCommandOptions
-from shoal.trial.result import TESTS
+from shoal.trial.plan.choice import running_services
 from shoal.trial.stage.stage import ExperimentsStopped, Stage
 from shoal.trial.stage.start_logs import describe_containers
 
@@ -23,6 +24,8 @@ RUNS_MIN = 2
 """How many runs follow the first pass, which does not count because it fills caches and pools."""
 WATCHED_S = 3.0
 """Quick tests are repeated for this time, so that the calls of a worker that polls are seen, too."""
+IDLE_S_MAX = 15.0
+"""Idle services are watched for as long as a run takes, up to this time, so that no timer passes for a job."""
 RUN_S_MAX = 600.0
 PAUSE_S, PAUSE_S_MAX = 0.2, 2.0
 """The time between two runs of the tests. It grows while they fail."""
@@ -78,9 +81,7 @@ def _is_turned_away(stage: Stage, run: UserTestsResult) -> bool:
     return bool(attempts) and not any(attempt.is_accepted or attempt.used for attempt in attempts)
 
 
-async def measure_baseline(
-    stage: Stage, tests: Tests, options: TryCommandOptions, first: UserTestsResult
-) -> FaultFreeBaseline:
+async def measure_baseline(stage: Stage, tests: Tests, first: UserTestsResult) -> FaultFreeBaseline:
     """Go on running the tests without faults, after their first pass. Raises ExperimentsStopped."""
     runs = await _repeat_tests(stage, tests)
     if _is_turned_away(stage, runs[-1]):
@@ -90,14 +91,15 @@ async def measure_baseline(
         reason = f"the project fails without a fault: {findings[0].sentence}"
         raise ExperimentsStopped(reason, logs=await describe_containers(stage.run))
     between = [stage.calls.calls_between(run.ended, run.ended + PAUSE_S) for run in runs]
-    usual = UsualCalls([stage.with_calls(run) for run in runs], between)
+    callers = {flow.caller for flow in stage.calls.connections() if flow.used is not None and flow.callee}
+    usual = UsualCalls([stage.with_calls(run) for run in runs], between, callers)
     links = call_graph_edges(stage.calls.connections(), usual)
     used = [link for link in links if link.is_used]
     serving = {site.link.caller for site in usual.sites if site.is_awaited}
     serving |= {site.link.callee for site in usual.sites if site.is_write or not site.kind}
     consumers = {link.caller for link in used} - serving
     in_background = consumers | {site.link.caller for site in usual.sites if not site.is_awaited}
-    busy, idle = await _watch_background(stage, runs, sorted(in_background - {TESTS, options.tester}))
+    busy, idle = await _watch_background(stage, runs, sorted(in_background - {*stage.testers}))
     only_for_jobs = [
         Link(link.caller, link.callee)
         for link in used
@@ -113,6 +115,10 @@ async def measure_baseline(
     health = {
         name: shown["State"].get("Health") for name, shown in (await stage.inspect_containers()).items()
     }
+    at_work = [name for name in busy if all(job_marks([period], idle[name]) for period in busy[name])]
+    probed = [stage.run.docker.containers[step.container].service for name, step in tests.items() if name]
+    reached = reached_services([*stage.testers, *at_work, *probed], usual, links, idle)
+    jobs = set(await stage.exit_codes())
     return FaultFreeBaseline(
         tests=tests,
         usual=usual,
@@ -124,7 +130,7 @@ async def measure_baseline(
             for link, call in calls_at_start(stage.calls.calls_between(-math.inf), only_for_jobs).items()
         },
         log_forms={mask_numbers_and_ids(line.what) for line in printed.lines},
-        jobs=set(await stage.exit_codes()),
+        jobs=jobs,
         unhealthy={name for name, state in health.items() if state and state["Status"] != "healthy"},
         marks={service: job_marks(busy[service], idle[service]) for service in busy},
         idle=idle,
@@ -135,7 +141,18 @@ async def measure_baseline(
             for service in busy
             if service in consumers and any(job_marks([period], idle[service]) for period in busy[service])
         ),
+        testers=stage.testers,
+        services_with_tests=frozenset(stage.services_with_tests),
+        unreached=frozenset(_visible_services(stage, jobs) - reached),
     )
+
+
+def _visible_services(stage: Stage, jobs: set[str]) -> set[str]:
+    """Return the running services whose calls Shoal can see."""
+    services = stage.project.services_in_dependency_order
+    return {
+        name for name in running_services(stage.project, jobs) if services[name].get("network_mode") != "host"
+    }
 
 
 async def _repeat_tests(stage: Stage, tests: Tests) -> list[UserTestsResult]:
@@ -158,7 +175,7 @@ async def _watch_background(
     """Return the messages of each service in each run, and in a period in which no tests run."""
     starts = [*(run.began for run in runs), stage.now()]
     if services:
-        await stage.sleep(WATCHED_S)
+        await stage.sleep(max(WATCHED_S, min(IDLE_S_MAX, runs[-1].ended - runs[-1].began)))
     calls = stage.calls.calls_between(-math.inf)
     busy = {
         service: [

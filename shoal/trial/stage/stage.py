@@ -8,7 +8,7 @@ import json
 import random
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Collection
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import replace
 from typing import Any, NamedTuple
 
@@ -93,11 +93,21 @@ class Stage:
         """The names of the experiments that have got their result here."""
         self.is_doubted = False
         """Whether an experiment has already been put down to trouble of Shoal or of the machine."""
+        self.testers = (TESTS, *project.idle)
+        """The callers that stand for the tests."""
+        self.services_with_tests = {options.tester} - {""}
+        """The services in whose containers the tests run, so that the tests end and pause with them."""
         self._numbers = itertools.count()
         self.junit: JUnitFiles | None = None
         self._place = place
         self.has_view = place != REAL_FOLDERS
         """Whether the tests run in a private view of the user's folders, where no failure is a verdict."""
+
+    @property
+    def containers_with_tests(self) -> tuple[str, ...]:
+        """The containers in which the tests run. Of several replicas, `--in` and Compose take the first."""
+        replicas = map(self.project.containers_of, sorted(self.services_with_tests))
+        return tuple(name for names in replicas for name in itertools.islice(names, 1))
 
     async def sleep(self, seconds: float) -> None:
         """Sleep for this many seconds on the testbed's clock."""
@@ -144,18 +154,14 @@ class Stage:
     @asynccontextmanager
     async def tests_paused(self, tests: model.ExecStep) -> AsyncIterator[None]:
         """Keep the running tests from doing anything during the `with` body."""
-        if not tests.local:
-            fault = await self.execute_step(model.PauseStep(container=tests.container, **UNTIL_HEALED))
-            try:
-                yield
-            finally:
-                await self.heal(fault)
-            return
-        self.run.executor.local_commands.set_paused(is_paused=True)
-        try:
+        async with AsyncExitStack() as paused:
+            if tests.local:
+                self.run.executor.local_commands.set_paused(is_paused=True)
+                paused.callback(self.run.executor.local_commands.set_paused, is_paused=False)
+            if containers := self.containers_with_tests:
+                fault = await self.execute_step(model.PauseStep(containers=containers, **UNTIL_HEALED))
+                paused.push_async_callback(self.heal, fault)
             yield
-        finally:
-            self.run.executor.local_commands.set_paused(is_paused=False)
 
     def doubt_at(self, at: float, failure: Verdict | None = None) -> str:
         """Name the trouble of Shoal or of the machine that may explain a failure at a time; "" if none."""
@@ -221,7 +227,7 @@ class Stage:
     def with_calls(self, run: UserTestsResult, until: float = 0.0) -> UserTestsResult:
         """Return a run with the calls that the log has for it now, and with those ``until`` a later time."""
         calls = self.calls.calls_between(run.began, max(run.ended, until))
-        requests = [call for call in calls if is_work(call) and call.caller in (TESTS, self._options.tester)]
+        requests = [call for call in calls if is_work(call) and call.caller in self.testers]
         return replace(run, calls=calls, requests=requests)
 
     async def _read_report(self, *, has_failed: bool) -> RunnerReport | None:

@@ -18,7 +18,7 @@ const hasEvidence = (row) => ["bad", "warning"].includes(lookOf(row));
 function lookOf(row) {
   if (row.is_bad) return "bad";
   if (remarksOf(row) || row.findings.length) return "warning";
-  return { unaffected: "good", "fails meanwhile": "" }[row.effect] ?? "warning";
+  return { unaffected: "good", recovers: "", "not checked": "", "fails meanwhile": "" }[row.effect] ?? "warning";
 }
 
 const labelOf = (finding) => (finding.is_accepted ? "accepted" : finding.severity);

@@ -1,0 +1,42 @@
+"""Defines when each test of a run has run, as far as the test runner has told."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+
+class TimedTest(NamedTuple):
+    """A test. Its fixtures are set up before its body, and torn down after it."""
+
+    name: str
+    began: float
+    body_began: float
+    body_ended: float
+    ended: float
+    has_passed: bool
+
+
+@dataclass(frozen=True)
+class Timeline:
+    """The tests of one run, one after the other. It is empty if the runner has told nothing."""
+
+    tests: Sequence[TimedTest] = ()
+    sessions: Sequence[tuple[float, float]] = ()
+    """The start and the end of each run of the test runner. A command can have several."""
+
+    def is_in_session(self, at: float) -> bool:
+        """Return whether the test runner was at work at a time."""
+        return any(began <= at <= ended for began, ended in self.sessions)
+
+    def test_at(self, at: float) -> TimedTest | None:
+        """Return the test that was running at a time, with its fixtures."""
+        position = bisect_right(self.tests, at, key=lambda test: test.began)
+        return self.tests[position - 1] if position and at <= self.tests[position - 1].ended else None
+
+    def test_in_body_at(self, at: float) -> TimedTest | None:
+        """Return the test whose body was running at a time."""
+        test = self.test_at(at)
+        return test if test and test.body_began <= at <= test.body_ended else None
