@@ -12,12 +12,12 @@ from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.compose.runner import (
     ComposeProgressLogger,
     project_env_var_assignments,
-    read_model,
 )
-from shoal.cluster.testbed.compose_files import find_compose_files, locate_project
+from shoal.cluster.testbed.compose_files import locate_project
 from shoal.engines.python_warning import warn_in_command
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.live.deployment import require_published_ports_free
+from shoal.trial.live.discovery import find_project
 from shoal.trial.live.hosting import run_experiments_on_live_cluster
 from shoal.trial.live.preparation import check_options, place_project
 from shoal.trial.live.saved_findings import play_finding
@@ -63,6 +63,7 @@ class ProjectTrial:
     runner: ExperimentRunner
     output: ComposeProgressLogger
     local_images: bool
+    named_files: Sequence[Path] = ()
     assignments: Sequence[str] = ()
     """NAME=VALUE, for a shell, of each variable that the project takes from the environment."""
 
@@ -76,25 +77,32 @@ class ProjectTrial:
         *,
         local_images: bool,
     ) -> ProjectTrial:
-        """Validate the Compose files and the options, and start nothing. Raises Unsupported."""
+        """Validate the Compose files and the options. Raises Unsupported."""
         check_options(given, options)
-        files, output = find_compose_files(given), ComposeProgressLogger(progress.show_progress)
-        scenario, project = place_project(read_model(files, output.warn_once), files, options, settings)
+        output = ComposeProgressLogger(progress.show_progress)
+        named = find_compose_files(given) if given else ()
+        definition = find_project(
+            lambda: named or find_compose_files(), options, settings, output, local_images=local_images
+        )
+        files = definition.files
+        scenario, project = place_project(definition.model, files, options, settings)
         paths = locate_project(files).compose_files
         warn_in_command(scenario, paths[0], prefers_originals=True)
         runner = ExperimentRunner(scenario, project, options, progress)
         runner.recorder.add_notes(*project.multi_host_notes(scenario))
-        if options.command and not options.tester:
+        if options.has_local_tests:
             require_published_ports_free(project, runner.recorder.add_notes)
         progress.show_progress(f"Trying {', '.join(map(os.path.relpath, paths))}")
-        return cls(runner, output, local_images)
+        return cls(runner, output, local_images, named_files=paths if named else ())
 
     def run(self, progress: lifecycle.Progress) -> None:
         """Run the experiments. Raises Unsupported if not even the first experiment can run."""
         runner = self.runner
         self.assignments = project_env_var_assignments(runner.scenario.compose_files)
         try:
-            run_experiments_on_live_cluster(runner, self.output, progress, local_images=self.local_images)
+            run_experiments_on_live_cluster(
+                runner, self.output, progress, local_images=self.local_images, named_files=self.named_files
+            )
         except (ClusterError, Unsupported) as error:
             if isinstance(error, Unsupported) and not runner.recorder.result.rows:
                 raise

@@ -40,6 +40,11 @@ class TryCommandOptions:
     """If set, only the experiments of this finding run."""
 
     @property
+    def has_local_tests(self) -> bool:
+        """Whether a test command runs on the user's machine."""
+        return bool(self.command) and not self.tester
+
+    @property
     def start_limit_s(self) -> float:
         """How long the tests may fail after the project has started."""
         return START_FACTOR * self.settle_s

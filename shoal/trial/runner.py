@@ -28,6 +28,7 @@ from shoal.trial.saved import confirmations, experiments_to_replay
 from shoal.trial.stage.copies import Hosting, ProjectCopy, Shared
 from shoal.trial.stage.fault_free import RUN_S_MAX, measure_baseline, wait_until_tests_pass
 from shoal.trial.stage.final_check import checked_stage
+from shoal.trial.stage.fresh_data import LATER_HARM
 from shoal.trial.stage.further_copies import FurtherCopies
 from shoal.trial.stage.probes import choose_tests
 from shoal.trial.stage.repeats import Repeats
@@ -87,6 +88,11 @@ class ExperimentRunner:
         run_tests = partial(stage.run_tests, tests, RUN_S_MAX)
         first = await wait_until_tests_pass(stage, run_tests, options, say)
         baseline = await measure_baseline(stage, tests, first)
+        if stage.engine:
+            stage.engine.fix_project()
+        if baseline.run_on_used_data:
+            say("The tests pass only on fresh data, so each run gets new containers and empty volumes")
+            self.recorder.add_gaps([LATER_HARM])
         experiments = self._plan(stage, baseline)
         if doubt := baseline.usual.runs[-1].doubt:
             say(f"Warning: {doubt}. No error counts while that lasts; its experiment is repeated")
@@ -118,6 +124,9 @@ class ExperimentRunner:
         unseen = [name for name in hosts if services[name].get("network_mode") == "host"]
         if not stage.calls.is_complete_since(baseline.usual.runs[0].began):
             raise ExperimentsStopped("the tests cause too many calls to log them all: choose fewer tests")
+        for name in options.services:
+            if name not in hosts:
+                raise ExperimentsStopped(f'there is no service "{name}": the tests start {", ".join(hosts)}')
         running = running_services(project, baseline.jobs)
         if stage.services_with_tests and baseline.unreached.issuperset(running):
             raise ExperimentsStopped(

@@ -57,7 +57,9 @@ class CopyWorker:
 
     def _goes_beside_waits(self, experiment: Experiment | None) -> bool:
         is_wait_short = self._unpublished[-1].experiment in self._shared.waited_out
-        return experiment is not None and experiment.method in BESIDE_WAITS and not is_wait_short
+        if is_wait_short or self._shared.baseline.run_on_used_data:  # a renewal would end the waits
+            return False
+        return experiment is not None and experiment.method in BESIDE_WAITS
 
     async def _make(self, experiment: Experiment) -> None:
         trial, recorder = Trial(self.copy, ExperimentRecord(experiment)), self._shared.recorder

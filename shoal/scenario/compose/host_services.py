@@ -15,8 +15,11 @@ from shoal.scenario.compose.names import (
     short_replica_name,
 )
 from shoal.scenario.compose.placed import ComposeProjectOnHosts, without_keys
-from shoal.scenario.compose.ties import NAMESPACE_KEYS, is_on_default_bridge
+from shoal.scenario.compose.ties import NAMESPACE_KEYS, has_needless_host_ipc, is_on_default_bridge
 from shoal.scenario.validation import data_folders
+
+HOST_SHM_BYTES = 2 << 30
+"""Browsers get `ipc: host` for the host's large /dev/shm. A tmpfs takes memory only for what it holds."""
 
 
 def replica_definition_for_host(project: ComposeProjectOnHosts, name: str, number: int) -> dict[str, Any]:
@@ -50,6 +53,8 @@ def service_definition_for_host(project: ComposeProjectOnHosts, name: str) -> di
         ]
     for key in own.keys() & NAMESPACE_KEYS:
         service[key] = _rewrite_container_reference(project, own[key])
+    if has_needless_host_ipc(project.model, name):
+        service = {"shm_size": HOST_SHM_BYTES, **without_keys(service, "ipc")}
     if "volumes_from" in own:
         service["volumes_from"] = [
             _rewrite_container_reference(project, source) for source in own["volumes_from"]

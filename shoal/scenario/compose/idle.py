@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterable, Sequence
 from urllib.parse import quote
 
+from shoal.scenario.compose import deploy
 from shoal.scenario.compose.names import Model, image_of
 from shoal.scenario.compose.placed import ComposeProjectOnHosts, without_keys
 from shoal.scenario.docker.client import error_message, ok
@@ -34,6 +35,19 @@ def with_services_enabled(model: Model, names: Iterable[str]) -> Model:
             if added := {key: whole[section][key] for key in keys if key in whole.get(section, ())}:
                 enabled[section] = {**enabled.get(section, {}), **added}
     return enabled
+
+
+def dependents_of(model: Model, name: str) -> list[str]:
+    """Return the services that name a service in `depends_on`."""
+    return [other for other, service in model["services"].items() if name in service.get("depends_on", ())]
+
+
+def may_end(model: Model, name: str) -> bool:
+    """Return whether nothing in the Compose file shows that a service serves."""
+    service = model["services"][name]
+    check = service.get("healthcheck")
+    serves = service.get("ports") or (check and not check.get("disable")) or dependents_of(model, name)
+    return not serves and deploy.restart_policy(service) == "no"
 
 
 def unescaped(words: Sequence[str] | None) -> tuple[str, ...]:

@@ -21,7 +21,7 @@ from shoal.scenario.compose.names import (
 )
 from shoal.scenario.compose.placed import ComposeProjectOnHosts
 from shoal.scenario.compose.problems import project_problems
-from shoal.scenario.compose.ties import SameHostRequirement, same_host_requirements
+from shoal.scenario.compose.ties import SameHostRequirement, has_needless_host_ipc, same_host_requirements
 from shoal.scenario.compose.volumes import named_volumes, volume_with_prefixed_name
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.programs import node_names
@@ -76,6 +76,8 @@ class DeployableComposeProject(ComposeProjectOnHosts):
             for volume in named_volumes(service):
                 if len(hosts) > 1 and volume not in shared:
                     yield f"{name} runs on several hosts, and each has a volume {volume} of its own"
+            if has_needless_host_ipc(self.model, name):
+                yield f"{name} runs without ipc: host, since no other service would share that memory"
             if driver := unsupported_log_driver(service):
                 yield f"{name} logs to json-file, because emulated hosts lack the log driver {driver}"
             if CLIENT not in self.services_in_dependency_order and CLIENT in (

@@ -163,5 +163,11 @@ def _listens_on_host(service: Service) -> bool:
     return bool(service.get("ports")) or service.get("network_mode") == "host"
 
 
+def has_needless_host_ipc(model: Model, name: str) -> bool:
+    """Return whether a service has `ipc: host`, and no other service could share that memory."""
+    others = (service for other, service in model["services"].items() if other != name)
+    return model["services"][name].get("ipc") == "host" and not any(map(_uses_host_shared_memory, others))
+
+
 def _uses_host_shared_memory(service: Service) -> bool:
     return service.get("ipc") == "host" or SHARED_MEMORY in _host_mounts(service).values()

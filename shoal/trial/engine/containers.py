@@ -20,11 +20,12 @@ from shoal.node.api.http import (
 )
 from shoal.node.api.router import route
 from shoal.node.errors import Conflict, NotFound, NotModified, Unavailable
+from shoal.scenario.compose.idle import may_end
 from shoal.scenario.compose.names import CLIENT, NAME, PROJECT_LABEL, SERVICE_LABEL
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.engine.creation import RESTARTING, ContainerCreator, environment_of_tests
 from shoal.trial.engine.events import EventRoutes
-from shoal.trial.engine.handles import NUMBER_LABEL, ONE_OFF_LABEL, Handle
+from shoal.trial.engine.handles import NUMBER_LABEL, ONE_OFF_LABEL, Handle, new_id
 from shoal.trial.engine.hosts import json_of, with_body, with_query
 from shoal.trial.engine.resources import real_name, with_shown_networks
 from shoal.trial.engine.state import EngineState
@@ -80,7 +81,8 @@ class ContainerRoutes:
         entries = [
             with_shown_networks(state, entry)
             for entry in sorted(entries, key=lambda entry: -entry["Created"])
-            if (shows_all or entry["State"] in ("running", "paused", "restarting")) and _matches(entry, wanted)
+            if (shows_all or entry["State"] in ("running", "paused", "restarting"))
+            and _matches(entry, wanted)
         ]
         return json_response(entries[: max(request.query_int("limit") or 0, 0) or None])
 
@@ -104,7 +106,11 @@ class ContainerRoutes:
     def _create_handle(self, name: str, service: str, replica: int, labels: Mapping[str, str]) -> Answer:
         handles = self._state.run.handles
         if not handles.has_replica(service, replica):
-            raise Unavailable(RESTARTING)
+            # Compose goes on to its other services, so that one new start of the project is enough.
+            identity = new_id()
+            shown = {"Id": identity, "Name": f"/{name}", "Config": {"Labels": labels}}
+            self._state.run.awaited[identity] = {**shown, "State": {}, "NetworkSettings": {}}
+            return json_response({"Id": identity, "Warnings": []}, 201)
         handle = handles.add(service, replica, name)
         handle.labels, handle.status = labels, "created"
         self._events.emit(handle, "create")
@@ -113,6 +119,8 @@ class ContainerRoutes:
     @route("GET", "/containers/{id}/json")
     async def inspect_container(self, request: Request, term: str) -> Answer:
         """Show a container."""
+        if awaited := self._state.run.awaited.get(term):
+            return json_response(awaited)
         handle, host, request = await self._locate(request, term)
         if (shown := json_of(answer := await self._hosts.send(host, request))) is None:
             return answer
@@ -130,10 +138,13 @@ class ContainerRoutes:
         is_running = real is not None and real["State"]["Running"]
         if handle.status == "running" and is_running:
             raise NotModified("")
+        declarations, has_ended = self._state.settings.declarations, real is not None and not is_running
+        if has_ended and not declarations.is_fixed and may_end(declarations.latest.model, handle.service):
+            declarations.leave_to_tests(handle.service)
+            raise Unavailable(RESTARTING)
         if handle.status == "exited":
             handle.stopped = asyncio.Event()
         handle.status = "running"
-        self._state.started_services.add(handle.service)
         self._events.emit(handle, "start")
         if real is not None and not is_running:  # it is a job that is done, or a fault keeps it down
             self._events.emit(handle, "die", exitCode=str(real["State"]["ExitCode"]))
@@ -162,7 +173,10 @@ class ContainerRoutes:
 
     def _is_replaced(self, handle: Handle) -> bool:
         """Return whether Compose has created a successor, as `up` does for a container it has not made."""
-        return any(other.container == handle.container and other is not handle for other in self._state.run.handles.all)
+        return any(
+            other.container == handle.container and other is not handle
+            for other in self._state.run.handles.all
+        )
 
     @route("DELETE", "/containers/{id}")
     async def remove_container(self, request: Request, term: str) -> Answer:
@@ -171,7 +185,6 @@ class ContainerRoutes:
         if handle is None:
             return await self._hosts.send(host, request)
         self._stop_handle(handle)
-        self._state.has_removed_project |= not self._is_replaced(handle)
         self._state.run.handles.all.remove(handle)
         self._events.emit(handle, "destroy")
         return Response(204)
@@ -190,7 +203,9 @@ class ContainerRoutes:
         """Change a container of the tests. A restart of a service would repair what a fault has broken."""
         handle, host, request = await self._locate(request, term)
         if handle is not None:
-            raise self._state.refusal(f"{request.path.rpartition('/')[2]} {handle.service}", _ONLY_EXPERIMENTS)
+            raise self._state.refusal(
+                f"{request.path.rpartition('/')[2]} {handle.service}", _ONLY_EXPERIMENTS
+            )
         return await self._hosts.send(host, request)
 
     @route("POST", "/containers/{id}/wait")

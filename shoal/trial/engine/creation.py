@@ -11,6 +11,7 @@ from shoal.node.api.http import Answer, Request
 from shoal.node.errors import Unavailable
 from shoal.node.model.ids import OUTSIDE_VALUE, OUTSIDE_VARIABLE
 from shoal.node.model.mount import SOCKET
+from shoal.scenario.compose.host_services import HOST_SHM_BYTES
 from shoal.scenario.compose.names import SERVICE_LABEL, run_name
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.engine.hosts import json_of, with_body
@@ -59,7 +60,8 @@ class ContainerCreator:
         body["Env"] = environment_of_tests(state, body.get("Env") or (), inherited)
         options["Mounts"] = [*(options.get("Mounts") or ()), *state.settings.mounts]
         if options.get("IpcMode") == "host":
-            options["IpcMode"] = ""  # as for a service that shares its host's memory with nobody
+            options |= {"IpcMode": "", "ShmSize": HOST_SHM_BYTES}
+            state.note("the containers of your tests get shared memory of their own for --ipc host")
         answer = await state.hosts.send(host, with_body(request, body))
         if created := json_of(answer):
             state.run.containers[created["Id"]] = host
@@ -94,7 +96,9 @@ class ContainerCreator:
             for mount in mounts
             if mount["type"] == "volume" and mount.get("source") not in own_volumes
         }
-        options["Binds"] = [bind for bind in options.get("Binds") or () if not copies.keys() & bind.split(":")[1:2]]
+        options["Binds"] = [
+            bind for bind in options.get("Binds") or () if not copies.keys() & bind.split(":")[1:2]
+        ]
         kept = [mount for mount in options.get("Mounts") or () if mount.get("Target") not in copies]
         options["Mounts"] = [*kept, *copies.values()]
 
@@ -109,7 +113,9 @@ class ContainerCreator:
             return names[-1]
 
         parts = (bind.partition(":") for bind in options["Binds"])
-        options["Binds"] = [translated(source) + colon + rest if colon else source for source, colon, rest in parts]
+        options["Binds"] = [
+            translated(source) + colon + rest if colon else source for source, colon, rest in parts
+        ]
         for mount in options["Mounts"]:
             if mount.get("Source"):
                 mount["Source"] = translated(mount["Source"])
@@ -143,7 +149,9 @@ class ContainerCreator:
         for name in {mode, *endpoints}:
             if name == "host":
                 yield self._hosts_with_all_ports()
-            elif not (name in _ON_EVERY_HOST or name.startswith("container:") or key_of(state, "networks", name)):
+            elif not (
+                name in _ON_EVERY_HOST or name.startswith("container:") or key_of(state, "networks", name)
+            ):
                 yield {state.home}
         if any(entry.endswith("host-gateway") for entry in options.get("ExtraHosts") or ()):
             yield self._hosts_with_all_ports()
@@ -178,5 +186,8 @@ def _as_engine_mount(mount: Mapping[str, Any]) -> dict[str, Any]:
         "Source": run_name(mount["source"]),
         "Target": mount["target"].replace("$$", "$"),
         "ReadOnly": mount.get("read_only", False),
-        "VolumeOptions": {"NoCopy": options.get("nocopy", False), "Subpath": options.get("subpath", "").replace("$$", "$")},
+        "VolumeOptions": {
+            "NoCopy": options.get("nocopy", False),
+            "Subpath": options.get("subpath", "").replace("$$", "$"),
+        },
     }

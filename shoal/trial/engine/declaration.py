@@ -10,7 +10,7 @@ import asyncio
 import json
 import os
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from shoal.cluster.testbed.compose import secrets
@@ -28,14 +28,18 @@ from shoal.scenario.worlds.testbed import Unsupported
 FILES_LABEL, ENV_FILES_LABEL = f"{PROJECT_LABEL}.config_files", f"{PROJECT_LABEL}.environment_file"
 FOLDER_LABEL, HASH_LABEL = f"{PROJECT_LABEL}.working_dir", "com.docker.compose.config-hash"
 KNOWN_MAX = 1000
+QUIET_S = 3.0
+"""Compose creates all containers of one command within this time of each other."""
 
 
 @dataclass(frozen=True, slots=True)
-class Redefinition:
-    """The project as the tests need it."""
+class Definition:
+    """A project, as its Compose ``files`` and the tests define it."""
 
-    reason: str
     model: Model
+    files: tuple[Path, ...]
+    reason: str = ""
+    """Why it differs from the project that was started before."""
     needs_one_host: bool = False
     own_services: frozenset[str] = frozenset()
     """The services that end by themselves, and that the tests start. Shoal does not start them."""
@@ -44,33 +48,49 @@ class Redefinition:
 class ProjectRedefined(Exception):
     """The tests need another project than the running one, so Shoal must start again."""
 
-    def __init__(self, redefinition: Redefinition) -> None:
-        super().__init__(redefinition.reason)
-        self.redefinition = redefinition
+    def __init__(self, definition: Definition) -> None:
+        super().__init__(definition.reason)
+        self.definition = definition
 
 
 @dataclass(slots=True)
 class Declarations:
     """Learns from the tests what the project is. ``started`` is the running project."""
 
-    started: Redefinition
-    named_files: tuple[Path, ...]
+    started: Definition
+    named_files: tuple[Path, ...] = ()
     """The Compose files, if the user has named them. They win over a part of them that the tests name."""
     is_fixed: bool = False
     """Whether the experiments have begun, so that the project cannot change any more."""
-    wanted: Redefinition | None = None
+    wanted: Definition | None = None
+    _is_asked: asyncio.Event = field(default_factory=asyncio.Event)
     _known: dict[tuple[str, ...], bool] = field(default_factory=dict)
 
     @property
-    def latest(self) -> Redefinition:
+    def latest(self) -> Definition:
         """The project with all changes that the tests have asked for."""
         return self.wanted or self.started
 
-    def ask_for(self, redefinition: Redefinition) -> None:
+    def ask_for(self, definition: Definition) -> None:
         """Note that the project must start again. Raises Unsupported if it is too late for that."""
         if self.is_fixed:
-            raise Unsupported(f"{redefinition.reason}, which they did not do in their first runs")
-        self.wanted = redefinition
+            raise Unsupported(f"{definition.reason}, which they did not do in their first runs")
+        self.wanted = definition
+        self._is_asked.set()
+
+    async def wait_for_other_project(self) -> None:
+        """Return once the tests have asked for another project, and Compose has created all of it."""
+        await self._is_asked.wait()
+        while self._is_asked.is_set():
+            self._is_asked.clear()
+            await asyncio.sleep(QUIET_S)
+
+    def leave_to_tests(self, name: str) -> None:
+        """Ask for the project without a service that the tests run as a command. Raises Unsupported."""
+        latest = self.latest
+        model = {**latest.model, "services": without_keys(latest.model["services"], name)}
+        reason = f"the tests start {name}, which ends by itself and so counts as a part of them"
+        self.ask_for(replace(latest, model=model, reason=reason, own_services=latest.own_services | {name}))
 
     async def learn(self, labels: Mapping[str, str], client: int, replica: int) -> bool:
         """Take the labels of a container that the Compose process ``client`` creates. Raises Unsupported.
@@ -82,11 +102,12 @@ class Declarations:
         if key not in self._known:
             if len(self._known) >= KNOWN_MAX:
                 self._known.clear()
-            declared = await asyncio.to_thread(self._read_declared, labels, client)
-            self._known[key] = self._compare(declared, name, replica)
+            files = self._files_in(labels)
+            declared = await asyncio.to_thread(_read_declared, files, labels, client)
+            self._known[key] = self._compare(declared, files, name, replica)
         return self._known[key]
 
-    def _compare(self, declared: Model, name: str, replica: int) -> bool:
+    def _compare(self, declared: Model, files: tuple[Path, ...], name: str, replica: int) -> bool:
         latest = self.latest
         running = latest.model["services"]
         if name not in declared["services"]:
@@ -94,8 +115,10 @@ class Declarations:
         if self.named_files and running.keys().isdisjoint(declared["services"]):
             return False  # a second project, which belongs to the tests
         needed = [name] if replica else [*declared["services"][name].get("depends_on", ())]
-        model = _with_services(declared, [*running, *needed], latest.own_services, is_new=not running)
-        services = {other: _scaled_like(service, running.get(other)) for other, service in model["services"].items()}
+        model = _with_services(declared, [*running, *needed], latest.own_services)
+        services = {
+            other: _scaled_like(service, running.get(other)) for other, service in model["services"].items()
+        }
         if name in services and replica > deploy.replica_count(services[name]):
             services[name] = _with_replicas(services[name], replica)
         changed = [
@@ -108,38 +131,39 @@ class Declarations:
             if reason := next(describe_unsupported_keys(model), None):
                 raise Unsupported(reason)
             how = f"define {changed[0]} otherwise" if changed[0] in running else f"also start {changed[0]}"
-            self.ask_for(Redefinition(f"the tests {how}", model, latest.needs_one_host, latest.own_services))
+            self.ask_for(replace(latest, model=model, files=files, reason=f"the tests {how}"))
         return name in services
 
-    def _read_declared(self, labels: Mapping[str, str], client: int) -> Model:
-        files = [Path(name) for name in labels.get(FILES_LABEL, "").split(",")]
+    def _files_in(self, labels: Mapping[str, str]) -> tuple[Path, ...]:
+        files = tuple(Path(name) for name in labels.get(FILES_LABEL, "").split(","))
         if not all(file.is_absolute() and file.is_file() for file in files):
             raise Unsupported("Compose has read it from no file that Shoal can read again: save it in a file")
-        if set(files) < set(self.named_files):
-            files = list(self.named_files)
-        try:
-            entries = Path(f"/proc/{client}/environ").read_bytes().split(b"\0")
-            folder = os.readlink(f"/proc/{client}/cwd")
-        except OSError as error:
-            raise Unsupported(f"the variables of its Compose process cannot be read: {error}") from None
-        variables = dict(os.fsdecode(entry).split("=", 1) for entry in entries if b"=" in entry)
-        variables.pop("DOCKER_CLI_PLUGIN_SOCKET", None)  # it leads to the docker command that has started it
-        options = ["--project-name", labels[PROJECT_LABEL], "--project-directory", labels[FOLDER_LABEL]]
-        options += [f"--file={file}" for file in files]
-        options += [f"--env-file={file}" for file in labels.get(ENV_FILES_LABEL, "").split(",") if file]
-        command = *compose_command(), *options, "--profile=*", "config", "--format=json"
-        done = run_command(*command, env=variables, cwd=folder)
-        if done.returncode:
-            raise Unsupported(f"Compose cannot read it: {known_secrets.mask_text(last_line(done.stderr))}")
-        model = json.loads(done.stdout)
-        secrets.learn_project_secrets(files, model, {}, lambda _: None)
-        return with_prebuilt_images(model)
+        return self.named_files if set(files) < set(self.named_files) else files
 
 
-def _with_services(whole: Model, names: list[str], left_out: frozenset[str], *, is_new: bool) -> Model:
+def _read_declared(files: tuple[Path, ...], labels: Mapping[str, str], client: int) -> Model:
+    """Return the project with all profiles, as the Compose process ``client`` sees it."""
+    try:
+        entries = Path(f"/proc/{client}/environ").read_bytes().split(b"\0")
+        folder = os.readlink(f"/proc/{client}/cwd")
+    except OSError as error:
+        raise Unsupported(f"the variables of its Compose process cannot be read: {error}") from None
+    variables = dict(os.fsdecode(entry).split("=", 1) for entry in entries if b"=" in entry)
+    variables.pop("DOCKER_CLI_PLUGIN_SOCKET", None)  # it leads to the docker command that has started it
+    options = ["--project-name", labels[PROJECT_LABEL], "--project-directory", labels[FOLDER_LABEL]]
+    options += [f"--file={file}" for file in files]
+    options += [f"--env-file={file}" for file in labels.get(ENV_FILES_LABEL, "").split(",") if file]
+    command = *compose_command(), *options, "--profile=*", "config", "--format=json"
+    done = run_command(*command, env=variables, cwd=folder)
+    if done.returncode:
+        raise Unsupported(f"Compose cannot read it: {known_secrets.mask_text(last_line(done.stderr))}")
+    model = json.loads(done.stdout)
+    secrets.learn_project_secrets(files, model, {}, lambda _: None)
+    return with_prebuilt_images(model)
+
+
+def _with_services(whole: Model, names: list[str], left_out: frozenset[str]) -> Model:
     """Return the part of a project that has these services, and what they need."""
-    if is_new:
-        names = [*names, *(name for name, service in whole["services"].items() if not service.get("profiles"))]
     empty = {**without_keys(whole, "networks", "volumes", "secrets", "configs"), "services": {}}
     return with_services_enabled({**empty, ALL_PROFILES: whole}, set(names) - left_out)
 

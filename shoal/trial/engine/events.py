@@ -36,7 +36,9 @@ class EventRoutes:
     def emit(self, handle: Handle, action: str, **attributes: str) -> None:
         """Report what has happened to a handle, but not to its container."""
         attributes = {ONE_OFF_LABEL: "False", **attributes}
-        event = EngineEvent(kind="container", action=action, actor="", attributes=attributes, time_ns=time.time_ns())
+        event = EngineEvent(
+            kind="container", action=action, actor="", attributes=attributes, time_ns=time.time_ns()
+        )
         for queue in self._queues:
             queue.put_nowait((handle, event))
 
@@ -91,14 +93,18 @@ class EventRoutes:
         """Yield the handles that show an event, or None if it is shown as it is."""
         name = attributes.get("name")
         if attributes.get(PROJECT_LABEL) == NAME:
-            yield from (one for one in self._state.run.handles.all if (one.container, one.status) == (name, "running"))
+            yield from (
+                one for one in self._state.run.handles.all if (one.container, one.status) == (name, "running")
+            )
         elif name != CLIENT:
             yield None
 
 
 def _of_handle(event: EngineEvent, handle: Handle, project: str) -> EngineEvent:
     attributes = {**event.attributes, **handle.labels_in(project, event.attributes), "name": handle.name}
-    return EngineEvent(kind=event.kind, action=event.action, actor=handle.id, attributes=attributes, time_ns=event.time_ns)
+    return EngineEvent(
+        kind=event.kind, action=event.action, actor=handle.id, attributes=attributes, time_ns=event.time_ns
+    )
 
 
 async def _run_all(sources: Sequence[Awaitable[None]]) -> None:

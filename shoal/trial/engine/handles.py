@@ -16,6 +16,11 @@ NUMBER_LABEL, ONE_OFF_LABEL = "com.docker.compose.container-number", "com.docker
 HANDLES_MAX = 1000
 
 
+def new_id() -> str:
+    """Return a random container id."""
+    return secrets.token_hex(32)
+
+
 @dataclass(slots=True, eq=False, kw_only=True)
 class Handle:
     """What the tests take for a container. It leads to ``container``, which outlasts it."""
@@ -29,7 +34,7 @@ class Handle:
     """Those with which the tests have created it; None if they have found it running."""
     status: Literal["created", "running", "exited"] = "running"
     """While it is running, the tests see the true state of the container, which a fault may have killed."""
-    id: str = field(default_factory=lambda: secrets.token_hex(32))
+    id: str = field(default_factory=new_id)
     stopped: asyncio.Event = field(default_factory=asyncio.Event)
 
     def labels_in(self, project: str, real: Mapping[str, str]) -> dict[str, str]:
@@ -66,7 +71,7 @@ class Handles:
             for number, (name, container) in enumerate(project.containers_of(service).items(), start=1)
         }
         self.all: list[Handle] = []
-        self.project_names = {project.model["name"]: None}
+        self.project_names: dict[str, None] = {project.model["name"]: None}
         """The names by which the tests have called the project."""
         for service, number in self._replicas:
             self.add(service, number, container_name(project.model, service, number))

@@ -111,7 +111,10 @@ class Hosts:
         """Pass on a request whose connection becomes a two-way stream. Raises Unavailable."""
         headers = {**_end_to_end(request.headers), "host": "localhost", "content-length": len(request.body)}
         headers["connection"] = "Upgrade" if request.has_upgrade_header else "close"
-        lines = [f"{request.method} {_target_of(request)} HTTP/1.1", *(f"{k}: {v}" for k, v in headers.items())]
+        lines = [
+            f"{request.method} {_target_of(request)} HTTP/1.1",
+            *(f"{k}: {v}" for k, v in headers.items()),
+        ]
         with contextlib.ExitStack() as opened:
             try:
                 reader, writer = await asyncio.open_unix_connection(self.sockets[host])

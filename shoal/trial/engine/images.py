@@ -8,7 +8,14 @@ from collections.abc import AsyncGenerator
 from dataclasses import replace
 from urllib.parse import urlencode
 
-from shoal.node.api.http import JSON_TYPE, Answer, Request, Response, StreamingResponse, json_bytes, json_response
+from shoal.node.api.http import (
+    JSON_TYPE,
+    Answer,
+    Request,
+    StreamingResponse,
+    json_bytes,
+    json_response,
+)
 from shoal.node.api.router import route
 from shoal.node.errors import Failed, NotFound
 from shoal.node.model.reference import parse_image_reference
@@ -44,7 +51,10 @@ class ImageRoutes:
         return holders
 
     async def _find(self, name: str) -> dict[str, str]:
-        ids = {host: shown["Id"] for host, shown in (await self._hosts.get_from_all(f"/images/{name}/json")).items()}
+        ids = {
+            host: shown["Id"]
+            for host, shown in (await self._hosts.get_from_all(f"/images/{name}/json")).items()
+        }
         # Each host has a built-in image for some names. An original on another host goes before it.
         originals = {host: one for host, one in ids.items() if one not in catalogue.built_in_image_records()}
         return originals or ids
@@ -65,7 +75,9 @@ class ImageRoutes:
     async def list_images(self, request: Request) -> Answer:
         """List the images of all hosts."""
         lists = await self._hosts.get_from_all(request.path, **request.query)
-        return json_response([*{image["Id"]: image for listed in lists.values() for image in listed}.values()])
+        return json_response(
+            [*{image["Id"]: image for listed in lists.values() for image in listed}.values()]
+        )
 
     @route("GET", "/images/get")
     async def save_images(self, request: Request) -> Answer:
@@ -122,13 +134,17 @@ class ImageRoutes:
             for host, identity in holders.items():
                 for reference in map(parse_image_reference, tags):
                     repository, _, tag = str(reference).rpartition(":")
-                    await self._hosts.send(host, new_request("POST", f"/images/{identity}/tag", repo=repository, tag=tag))
+                    await self._hosts.send(
+                        host, new_request("POST", f"/images/{identity}/tag", repo=repository, tag=tag)
+                    )
             identity = next(iter(holders.values()))
             if request.query_bool("q"):
                 return _progress({"stream": f"{identity}\n"})
             return _progress({"aux": {"ID": identity}}, {"stream": f"Successfully built {identity[7:19]}\n"})
         if service:
-            self._state.note(f"your tests build {service} with other arguments than its Compose file, which Shoal follows")
+            self._state.note(
+                f"your tests build {service} with other arguments than its Compose file, which Shoal follows"
+            )
         host = self._state.settings.project.node_of(service) if service else self._state.home
         await self._bring_built_images(host)
         answer = await self._hosts.send(host, request)
@@ -143,7 +159,9 @@ class ImageRoutes:
             if "build" in definition:
                 await self.bring_to(host, image_of(project.model, service))
 
-    async def _remembering(self, pieces: AsyncGenerator[bytes, None], query: str) -> AsyncGenerator[bytes, None]:
+    async def _remembering(
+        self, pieces: AsyncGenerator[bytes, None], query: str
+    ) -> AsyncGenerator[bytes, None]:
         identity, rest = "", b""
         async for piece in pieces:
             *lines, rest = (rest + piece).split(b"\n")
@@ -155,13 +173,20 @@ class ImageRoutes:
 
     def _service_built_by(self, request: Request) -> str:
         """Return the service of the project whose image a build is to make; "" if there is none."""
-        project, tags = self._state.settings.project, {tag.removesuffix(":latest") for tag in request.query_values("t")}
+        project, tags = (
+            self._state.settings.project,
+            {tag.removesuffix(":latest") for tag in request.query_values("t")},
+        )
         is_compose = any(label.startswith("com.docker.compose.") for label in _json_query(request, "labels"))
         # The longest name comes first, because the image of my-web also ends with -web.
         for name in sorted(project.services_in_dependency_order, key=len, reverse=True):
             service = project.services_in_dependency_order[name]
-            has_usual_name = is_compose and "image" not in service and any(tag.endswith(f"-{name}") for tag in tags)
-            if "build" in service and (has_usual_name or image_of(project.model, name).removesuffix(":latest") in tags):
+            has_usual_name = (
+                is_compose and "image" not in service and any(tag.endswith(f"-{name}") for tag in tags)
+            )
+            if "build" in service and (
+                has_usual_name or image_of(project.model, name).removesuffix(":latest") in tags
+            ):
                 return name
         return ""
 
@@ -169,7 +194,11 @@ class ImageRoutes:
         build = self._state.settings.project.model["services"][service]["build"]
         written = {name: value and value.replace("$$", "$") for name, value in build.get("args", {}).items()}
         given = _json_query(request, "buildargs")
-        differing = [name for name, value in given.items() if value != written.get(name) and not name.lower().endswith("_proxy")]
+        differing = [
+            name
+            for name, value in given.items()
+            if value != written.get(name) and not name.lower().endswith("_proxy")
+        ]
         return not differing and request.query_value("target") == build.get("target", "")
 
 

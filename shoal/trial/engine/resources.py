@@ -1,4 +1,4 @@
-"""Serves the routes of networks and volumes. Those of the project appear under the names that Compose gives."""
+"""Serves the routes of networks and volumes. Those of the project appear under Compose's names."""
 
 from __future__ import annotations
 
@@ -15,11 +15,14 @@ from shoal.trial.engine.hosts import json_of, with_body
 from shoal.trial.engine.state import EngineState
 
 Kind: TypeAlias = Literal["networks", "volumes"]
-KEY_LABELS: dict[Kind, str] = {"networks": "com.docker.compose.network", "volumes": "com.docker.compose.volume"}
+KEY_LABELS: dict[Kind, str] = {
+    "networks": "com.docker.compose.network",
+    "volumes": "com.docker.compose.volume",
+}
 
 
 def names_of(state: EngineState, kind: Kind, key: str) -> list[str]:
-    """Return the names by which the tests may know a network or volume of the project, the likeliest first."""
+    """Return the names by which the tests may know a network or a volume, the likeliest first."""
     model = state.settings.project.model
     made = [name for (other, name), aliased in state.run.aliases.items() if (other, aliased) == (kind, key)]
     written = (model.get(kind, {}).get(key) or {}).get("name", "")
@@ -31,7 +34,11 @@ def names_of(state: EngineState, kind: Kind, key: str) -> list[str]:
 def key_of(state: EngineState, kind: Kind, name: str) -> str:
     """Return the key of the project's network or volume with a name; "" if the name is another one's."""
     project = state.settings.project
-    keys = [key for key in project.model.get(kind, ()) if kind == "networks" or project.services_mounting_volume(key)]
+    keys = [
+        key
+        for key in project.model.get(kind, ())
+        if kind == "networks" or project.services_mounting_volume(key)
+    ]
     return next((key for key in keys if name in (run_name(key), *names_of(state, kind, key))), "")
 
 
@@ -76,7 +83,9 @@ class ResourceRoutes:
         wanted, found = filters.parse(request.query_value("filters")), dict[str, Any]()
         for listed in (await self._hosts.get_from_all(f"/{kind}")).values():
             for real in listed if kind == "networks" else listed["Volumes"]:
-                if (real.get("Labels") or {}).get(PROJECT_LABEL) != NAME or key_of(self._state, kind, real["Name"]):
+                if (real.get("Labels") or {}).get(PROJECT_LABEL) != NAME or key_of(
+                    self._state, kind, real["Name"]
+                ):
                     found.setdefault(real["Name"], self._as_shown(kind, real))
         return [
             shown

@@ -98,13 +98,17 @@ class ProjectEngine:
     async def _send_to_own_containers(self, method: str, verb: str, **query: str) -> None:
         async def send(identity: str, host: str) -> None:
             with suppress(Unavailable):  # the container has ended with its host
-                await self.state.hosts.send(host, new_request(method, f"/containers/{identity}{verb}", **query))
+                await self.state.hosts.send(
+                    host, new_request(method, f"/containers/{identity}{verb}", **query)
+                )
 
         await asyncio.gather(*(send(*placed) for placed in self.state.run.containers.items()))
 
 
 @asynccontextmanager
-async def serving(socket: Path, sockets: Mapping[str, Path], settings: EngineSettings) -> AsyncIterator[ProjectEngine]:
+async def serving(
+    socket: Path, sockets: Mapping[str, Path], settings: EngineSettings
+) -> AsyncIterator[ProjectEngine]:
     """Serve the tests at ``socket``, for a project on the hosts with these ``sockets``. Raises OSError."""
     hosts = Hosts(sockets)
     engine = ProjectEngine(hosts, settings, socket)

@@ -43,6 +43,8 @@ class TestRun:
     handles: Handles
     containers: dict[str, str] = field(default_factory=dict)
     """The host of each container that the tests have really created, by id."""
+    awaited: dict[str, Mapping[str, Any]] = field(default_factory=dict)
+    """The JSON of each container that the project will have after its next start, by id."""
     execs: dict[str, str] = field(default_factory=dict)
     """The host of each exec, by id."""
     attached_execs: list[str] = field(default_factory=list)
@@ -62,12 +64,8 @@ class EngineState:
         self.home = next(iter(hosts.sockets))
         """The host of the tests' own containers, unless they must be elsewhere. No experiment hits it."""
         self.is_used = False
-        self.has_removed_project = False
-        """Whether the tests have removed a container of the project, as `docker compose down` does."""
         self.services_with_tests: set[str] = set()
         """The services in whose containers the tests have run a command."""
-        self.started_services: set[str] = set()
-        """The services whose handles the tests have started."""
         self._notes: set[str] = set()
 
     def note(self, text: str) -> None:

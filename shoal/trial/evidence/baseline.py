@@ -13,6 +13,7 @@ from shoal.scenario.schema import model
 from shoal.trial.evidence.background import find_fetches
 from shoal.trial.evidence.expected_writes import WriteCounter
 from shoal.trial.evidence.jobs import Mark, Message
+from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.result import TESTS, CallGraphEdge
@@ -55,6 +56,8 @@ class FaultFreeBaseline:
     """What `Stage.services_with_tests` held after these runs."""
     unreached: frozenset[str] = frozenset()
     """The running services that get neither a request nor a job because of the tests."""
+    run_on_used_data: UserTestsResult | None = None
+    """How the tests fail without a fault, if they pass only on fresh data."""
 
     @cached_property
     def stores_of_tests(self) -> list[str]:

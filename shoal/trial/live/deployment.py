@@ -19,17 +19,18 @@ from shoal.cluster.testbed.temporary import IDLE_PAUSE_S
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.scenario.compose.binds import Bind
 from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.docker.set_up import set_up
 from shoal.scenario.play.run import Run
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.worlds.testbed import StepFailed, Unsupported
-from shoal.trial.live.tests_service import start_with_tests_service
+from shoal.scenario.worlds.testbed import Unsupported
+from shoal.trial.engine.declaration import Declarations
+from shoal.trial.engine.state import EngineSettings
+from shoal.trial.live.running_services import RunningServices
+from shoal.trial.live.tests_engine import LiveTestsEngine, engine_for_tests, take_local_image
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.layout import published_ports, services_by_container
 from shoal.trial.result import TESTS
-from shoal.trial.stage.stage import REAL_FOLDERS, ExperimentsStopped, Stage, TestsPlace
-from shoal.trial.stage.start_logs import describe_containers
+from shoal.trial.stage.stage import REAL_FOLDERS, Stage, TestsPlace
 
 
 def require_published_ports_free(project: DeployableComposeProject, warn: Callable[[str], None]) -> None:
@@ -69,6 +70,11 @@ class Deployment:
     """The mounts of the user's paths that have got no private copy, or whose written files outlast it."""
     copied_bytes: int = 0
     """What the private copies of one start take on the disk."""
+    declarations: Declarations | None = None
+    """What the tests say about the project; None if they do not run on this machine."""
+    local_images: bool = False
+    engine: LiveTestsEngine | None = None
+    """The Docker engine of the tests, from the moment at which the project has first come up."""
     _has_started: bool = False
 
     @asynccontextmanager
@@ -85,36 +91,61 @@ class Deployment:
             run.executor.allow_local_commands()  # by the command line of `try`, or by `play --allow-local`
             try:
                 await follower.start()  # pools connect while the project starts
-                await self._start_services(run, testbed)
+                services = await self._start_services(run, testbed)
                 await run.recovery.wait_for_propagation()
                 calls.reset_time_origin(testbed.now())
                 testbed.start_scenario_clock()
                 await run.start_observers_and_traffic(snapshot_every_s=IDLE_PAUSE_S, records_outages=False)
-                yield Stage(run, calls, self.project, self.options, self.tests_place)
+                stage = Stage(run, calls, self.project, self.options, self.tests_place)
+                stage.renew = services.renew
+                async with self._serving_tests(stage, services):
+                    yield stage
             finally:
                 await follower.close()
                 await run.tasks.close()
 
-    async def _start_services(self, run: Run, testbed: LiveTestbed) -> None:
-        is_first, self._has_started = self.is_first_copy and not self._has_started, True
-        log = self.output.log if is_first else _ignore
-        warn = self.output.warn_once if self.is_first_copy else _ignore
-        running = ComposeProjectRunner(
-            self.project, testbed, log, warn, builds=is_first, add_closing_note=self.add_notes
+    @asynccontextmanager
+    async def _serving_tests(self, stage: Stage, services: RunningServices) -> AsyncIterator[None]:
+        """Lead the Docker clients of tests on this machine to the project."""
+        if self.declarations is None:
+            yield
+            return
+        settings = EngineSettings(
+            project=self.project,
+            deployed=services.runner.project,
+            declarations=self.declarations,
+            add_notes=self.add_notes,
+            take_image=partial(
+                take_local_image, self.cluster, self.add_notes, local_images=self.local_images
+            ),
         )
-        testbed.undo_first.append(running.compose_down)
-        start = partial(start_with_tests_service, running, self.options.tester if is_first else "")
+        async with engine_for_tests(self.cluster, settings) as engine:
+            engine.check_start, stage.engine, self.engine = services.check_postponed, engine, engine
+            stage.run.executor.exec_variables.update(engine.variables)
+            yield
+
+    async def _start_services(self, run: Run, testbed: LiveTestbed) -> RunningServices:
+        is_first, self._has_started = self.is_first_copy and not self._has_started, True
+
+        def new_runner(*, is_first: bool = False) -> ComposeProjectRunner:
+            log = self.output.log if is_first else _ignore
+            warn = self.output.warn_once if self.is_first_copy else _ignore
+            return ComposeProjectRunner(
+                self.project, testbed, log, warn, builds=is_first, add_closing_note=self.add_notes
+            )
+
+        first = new_runner(is_first=is_first)
+        services = RunningServices(run, first, new_runner)
+        testbed.undo_first.append(services.remove)
         try:
-            await set_up(run.scenario, testbed, run.docker, start)
-        except StepFailed as error:
-            logs = await describe_containers(run)
-            raise ExperimentsStopped(f"the project does not start: {error}", logs=logs) from None
+            await services.start(self.options if is_first else None)
         finally:
-            self.add_notes(*running.notes)
-        if copies := running.copies:
+            self.add_notes(*first.notes)
+        if copies := first.copies:
             self.real_binds, self.copied_bytes = copies.binds_that_may_write_files(), copies.copied_bytes
-        self.project = dataclasses.replace(self.project, idle=running.project.idle)
-        self.scenario = replace(self.scenario, idle=running.project.idle)
+        self.project = dataclasses.replace(self.project, idle=first.project.idle)
+        self.scenario = replace(self.scenario, idle=first.project.idle)
+        return services
 
 
 def _ignore(_text: str) -> None:

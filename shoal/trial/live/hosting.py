@@ -6,7 +6,7 @@ import asyncio
 import dataclasses
 import socket
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import AbstractAsyncContextManager, ExitStack, asynccontextmanager, closing
 from pathlib import Path
 
@@ -29,9 +29,13 @@ from shoal.node.edge.sockets.internet import open_connection
 from shoal.node.edge.sockets.port_forwarding import TcpForwarder
 from shoal.scenario.compose.names import Model
 from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Unsupported
-from shoal.trial.live.deployment import Deployment
+from shoal.trial.engine.declaration import Declarations, Definition, ProjectRedefined
+from shoal.trial.live.deployment import Deployment, require_published_ports_free
+from shoal.trial.live.discovery import discover_project
 from shoal.trial.live.images import ImagesOfFirstCopy
+from shoal.trial.live.preparation import describe_definition, place_definition
 from shoal.trial.live.sharing import shared_by_services, shared_by_tests, written_by_tests
 from shoal.trial.live.views import Views
 from shoal.trial.plan.layout import published_ports, scenario_for_compose_project
@@ -43,6 +47,8 @@ NOT_LOCALHOST = "127.0.0.2"
 """A port that is published here opens only at its host's own address. The first copy keeps localhost."""
 COPY_BYTES_MIN, RESERVE_BYTES = 300 << 20, 500 << 20
 IDLE_CORES_MIN = 0.5
+STARTS_MAX = 8
+"""Each Compose command of a script can add services to the project."""
 
 
 def run_experiments_on_live_cluster(
@@ -51,36 +57,100 @@ def run_experiments_on_live_cluster(
     progress: lifecycle.Progress,
     *,
     local_images: bool,
+    named_files: Sequence[Path] = (),
 ) -> list[str]:
     """Run the experiments of `shoal try` on temporary live clusters.
 
-    Return the notes on images and mounts. Raises Unsupported, ClusterError and KeyboardInterrupt.
+    If the tests define another project, that project is started instead. ``named_files`` are the Compose
+    files from the command line. Return the notes on images and mounts.
+    Raises Unsupported, ClusterError and KeyboardInterrupt.
     """
-    notes: dict[str, None] = {}
+    starts = _Starts(runner, output, progress, local_images, tuple(named_files))
+    definition = Definition(runner.project.model, tuple(runner.scenario.compose_files))
+    scenario, project, result = runner.scenario, runner.project, runner.recorder.result
+    for _ in range(STARTS_MAX):
+        if (wanted := starts.run(definition, scenario, project)) is None:
+            return [*starts.notes]
+        output.log(f"Starting again, because {wanted.reason}")
+        definition, runner.recorder.result = wanted, result
+        scenario, project = place_definition(wanted, runner.options, runner.scenario.settings)
+        require_published_ports_free(project, runner.recorder.add_notes)
+        runner.recorder.add_notes(*describe_definition(wanted, scenario, project))
+    raise Unsupported(
+        f"the project has been started {STARTS_MAX} times, and still {definition.reason}: "
+        "give its Compose files the same variables in each run of the tests"
+    )
 
-    def add_notes(*new: str) -> None:
-        notes.update(dict.fromkeys(new))
-        runner.recorder.add_notes(*new)
 
-    scenario, project, free_bytes = runner.scenario, runner.project, available_memory_bytes()
-    with ExitStack() as clusters:
-        cluster = clusters.enter_context(temporary_cluster(scenario, progress, project.model, saves_cpu=True))
-        used = [*map(preferring_original, used_images(scenario, project))]
-        images = ImageSupplier(used, hosts_of_cluster(cluster), output.log, local_images=local_images)
-        images.prepare()
-        add_notes(*images.notes)
-        first = Deployment(
-            cluster=cluster,
-            scenario=scenario,
-            project=project,
-            options=runner.options,
-            output=output,
-            missing_originals=images.missing_originals,
-            add_notes=add_notes,
-            is_first_copy=True,
-        )
-        run_until_interrupt(runner.run(LiveHosting(first, clusters, free_bytes)))
-    return [*notes]
+@dataclasses.dataclass(slots=True)
+class _Starts:
+    """Starts one definition of a project after the other."""
+
+    runner: ExperimentRunner
+    output: ComposeProgressLogger
+    progress: lifecycle.Progress
+    local_images: bool
+    named_files: tuple[Path, ...]
+    notes: dict[str, None] = dataclasses.field(default_factory=dict)
+    _is_up: bool = False
+
+    def run(
+        self, definition: Definition, scenario: Scenario, project: DeployableComposeProject
+    ) -> Definition | None:
+        """Run the experiments, or return the project that the tests need instead."""
+        self.notes.clear()
+        try:
+            self._run_experiments(definition, scenario, project)
+        except ProjectRedefined as error:
+            return error.definition
+        except Unsupported as error:
+            if discovered := self._discover(definition, str(error)):
+                return discovered
+            raise
+        return self._discover(definition, self.runner.recorder.result.stopped)
+
+    def _discover(self, failed: Definition, problem: str) -> Definition | None:
+        """If the project that Shoal has chosen does not start, return the tests' own one, if it differs."""
+        if self._is_up or self.named_files or failed.reason or not self.runner.options.has_local_tests:
+            return None
+        self.output.log(f"Shoal's own start has failed: {problem}")
+        options, settings = self.runner.options, self.runner.scenario.settings
+        found = discover_project(options, settings, self.output.log, local_images=self.local_images)
+        return found if found and found.model["services"] != failed.model["services"] else None
+
+    def _add_notes(self, *new: str) -> None:
+        self.notes.update(dict.fromkeys(new))
+        self.runner.recorder.add_notes(*new)
+
+    def _run_experiments(
+        self, definition: Definition, scenario: Scenario, project: DeployableComposeProject
+    ) -> None:
+        options, free_bytes = self.runner.options, available_memory_bytes()
+        with ExitStack() as clusters:
+            starting = temporary_cluster(scenario, self.progress, project.model, saves_cpu=True)
+            cluster = clusters.enter_context(starting)
+            used = [*map(preferring_original, used_images(scenario, project))]
+            images = ImageSupplier(
+                used, hosts_of_cluster(cluster), self.output.log, local_images=self.local_images
+            )
+            images.prepare()
+            self._add_notes(*images.notes)
+            first = Deployment(
+                cluster=cluster,
+                scenario=scenario,
+                project=project,
+                options=options,
+                output=self.output,
+                missing_originals=images.missing_originals,
+                add_notes=self._add_notes,
+                is_first_copy=True,
+                declarations=Declarations(definition, self.named_files) if options.has_local_tests else None,
+                local_images=self.local_images,
+            )
+            try:
+                run_until_interrupt(self.runner.run(LiveHosting(first, clusters, free_bytes)))
+            finally:
+                self._is_up = first.engine is not None
 
 
 class LiveHosting:
@@ -88,7 +158,7 @@ class LiveHosting:
 
     def __init__(self, first: Deployment, clusters: ExitStack, free_bytes: int) -> None:
         self._first, self._clusters, self._free_at_start = first, clusters, free_bytes
-        self._has_local_tests = bool(first.options.command) and not first.options.tester
+        self._has_local_tests = first.options.has_local_tests
         self._images = clusters.enter_context(closing(ImagesOfFirstCopy(first.cluster, first.project)))
         self._copy_bytes, self._free_disk_at_start = 0, free_disk_bytes(home())
         project_folder = locate_project(first.scenario.compose_files).compose_files[0].parent
@@ -102,6 +172,8 @@ class LiveHosting:
     def reason_for_one_copy(self) -> str:
         first = self._first
         reasons = [*shared_by_services(first.project, first.real_binds)]
+        if first.engine and first.engine.engine.state.is_used:
+            reasons.append("the tests call Docker")
         if self._has_local_tests:
             reasons += shared_by_tests(first.options, self._views.private_folders)
             reasons += written_by_tests(first.real_binds, Path(first.options.folder), self._began)

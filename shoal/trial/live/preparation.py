@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
+import dataclasses
+import os
 import shutil
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from msgspec.structs import replace
 
+from shoal.scenario.compose.idle import ALL_PROFILES
 from shoal.scenario.compose.names import Model
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.saved_finding import FINDING_KINDS, OUTAGE_S_MAX
 from shoal.scenario.worlds.testbed import Unsupported
+from shoal.trial.engine.declaration import Definition
 from shoal.trial.judge.ids import UNEXPLAINED
 from shoal.trial.live.tests_service import with_tests_service
 from shoal.trial.options import TryCommandOptions
-from shoal.trial.plan.layout import scenario_for_compose_project
+from shoal.trial.plan.layout import HOSTS_MAX, scenario_for_compose_project
 
 
 def check_options(files: Sequence[Path], options: TryCommandOptions) -> None:
@@ -44,15 +48,25 @@ def check_options(files: Sequence[Path], options: TryCommandOptions) -> None:
 
 
 def place_project(
-    model: Model, files: Sequence[Path], options: TryCommandOptions, settings: dict[str, str]
+    model: Model,
+    files: Sequence[Path],
+    options: TryCommandOptions,
+    settings: dict[str, str],
+    hosts_max: int = HOSTS_MAX,
 ) -> tuple[Scenario, DeployableComposeProject]:
     """Spread a project over hosts. ``settings`` are those of the nodes. Raises Unsupported."""
     model, idle = with_tests_service(model, options.tester, options.command)
-    scenario = replace(scenario_for_compose_project(model, files), settings=settings, idle=idle)
+    scenario = replace(scenario_for_compose_project(model, files, hosts_max), settings=settings, idle=idle)
     project = DeployableComposeProject.from_compose_model(model, scenario)
     started = [name for name in project.services_in_dependency_order if project.hosts_of(name)]
+    # Tests on this machine may activate a profile.
+    inactive = (
+        model.get(ALL_PROFILES, model)["services"].keys() - model["services"]
+        if options.has_local_tests
+        else ()
+    )
     for name in (*options.services, options.tester):
-        if name and name not in started:
+        if name and name not in (*started, *inactive):
             raise Unsupported(
                 f'there is no service "{name}": the project starts {", ".join(started)}. '
                 "If it has a profile, set COMPOSE_PROFILES"
@@ -61,3 +75,26 @@ def place_project(
         _, reason = problem
         raise Unsupported(f"this project cannot be tried: {reason}")
     return scenario, project
+
+
+def place_definition(
+    definition: Definition, options: TryCommandOptions, settings: dict[str, str]
+) -> tuple[Scenario, DeployableComposeProject]:
+    """Spread a project that the tests have defined. Raises Unsupported."""
+    hosts_max = 1 if definition.needs_one_host else HOSTS_MAX
+    # A later command of the tests may add the services that --service names.
+    options = dataclasses.replace(options, services=())
+    return place_project(definition.model, definition.files, options, settings, hosts_max)
+
+
+def describe_definition(
+    definition: Definition, scenario: Scenario, project: DeployableComposeProject
+) -> Iterator[str]:
+    """Yield the notes on a project that the tests have defined."""
+    files = ", ".join(map(os.path.relpath, definition.files))
+    yield f"the project is as your tests start it, from {files}: {', '.join(project.model['services'])}"
+    for name in sorted(definition.own_services):
+        yield f"{name} ends by itself when your tests start it, so it counts as a part of them"
+    if definition.needs_one_host:
+        yield "all services run on one host, because a container of your tests needs that"
+    yield from project.multi_host_notes(scenario)

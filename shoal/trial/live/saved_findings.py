@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
-from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, Log, read_model
+from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, Log
 from shoal.cluster.testbed.play import refuse_if_unplayable
 from shoal.judge.verdict import Line
 from shoal.scenario.compose.project import DeployableComposeProject
@@ -19,6 +19,7 @@ from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.findings import TryFinding
 from shoal.trial.labels import for_display
 from shoal.trial.live.deployment import require_published_ports_free
+from shoal.trial.live.discovery import find_project
 from shoal.trial.live.hosting import run_experiments_on_live_cluster
 from shoal.trial.result import TESTS, ExperimentResultRow
 from shoal.trial.runner import ExperimentRunner
@@ -64,16 +65,20 @@ def play_finding(  # noqa: PLR0913 - those of play()
     assert finding is not None
     output, story = ComposeProgressLogger(log), _Story(emit)
     options, base = options_of_scenario(scenario, finding), replace(scenario, timeline=(), finding=None)
-    project = DeployableComposeProject.from_compose_model(
-        read_model(scenario.compose_files, output.warn_once), base
-    )
+    files = scenario.compose_files
+    definition = find_project(lambda: files, options, scenario.settings, output, local_images=local_images)
+    project = DeployableComposeProject.from_compose_model(definition.model, base)
     for service in (finding.tests_service, *finding.service.split(", ")):
-        if service and service != TESTS and service not in project.services_in_dependency_order:
+        is_known = service in ("", TESTS, *project.services_in_dependency_order)
+        if not (is_known or options.has_local_tests):  # such tests may start it
             raise Unsupported(f'`finding` names the service "{service}", which the project does not have')
     runner = ExperimentRunner(base, project, options, story)
-    if options.command and not options.tester:
+    if options.has_local_tests:
         require_published_ports_free(project, output.warn_once)
-    start_notes = run_experiments_on_live_cluster(runner, output, progress, local_images=local_images)
+    named = [file for file in files if not file.is_dir()]
+    start_notes = run_experiments_on_live_cluster(
+        runner, output, progress, local_images=local_images, named_files=named
+    )
     tried = runner.recorder.result
     notes = (*start_notes, *f"{tried.output}\n{tried.logs}".strip().splitlines())
     result = Result(

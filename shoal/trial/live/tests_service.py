@@ -13,8 +13,7 @@ from shoal.cluster.testbed.compose.readiness import POLL_S
 from shoal.cluster.testbed.compose.refusals import describe_unsupported_keys
 from shoal.cluster.testbed.compose.runner import ComposeProjectRunner
 from shoal.machine import timeouts
-from shoal.scenario.compose import deploy
-from shoal.scenario.compose.idle import unescaped, with_services_enabled
+from shoal.scenario.compose.idle import dependents_of, may_end, unescaped, with_services_enabled
 from shoal.scenario.compose.names import Model
 from shoal.scenario.docker.client import DockerClient, ok
 from shoal.scenario.worlds.testbed import Unsupported
@@ -33,14 +32,14 @@ def with_tests_service(model: Model, name: str, command: tuple[str, ...]) -> tup
     if reason := next(describe_unsupported_keys(model), None):
         raise Unsupported(reason)
     if not command:
-        if dependents := _dependents(model, name):
+        if dependents := dependents_of(model, name):
             raise Unsupported(
                 f"--in needs a command, because {dependents[0]} depends on {name}: write it after --"
             )
         return model, (name,)
     own = unescaped(model["services"][name].get("command"))
     is_own_command = bool(own) and own[: len(command)] == command[: len(own)]
-    return model, (name,) if _may_end(model, name) and (has_inactive_profile or is_own_command) else ()
+    return model, (name,) if may_end(model, name) and (has_inactive_profile or is_own_command) else ()
 
 
 async def start_with_tests_service(running: ComposeProjectRunner, name: str, docker: DockerClient) -> None:
@@ -49,24 +48,12 @@ async def start_with_tests_service(running: ComposeProjectRunner, name: str, doc
     ``running.project.idle`` has the result. Raises StepFailed and Unsupported.
     """
     project = running.project
-    if not name or name in project.idle or not _may_end(project.model, name):
+    if not name or name in project.idle or not may_end(project.model, name):
         await running.build_and_start_services(docker)
         return
     await running.build_and_start_services(docker, may_fail=name)
     if await _ends_soon(docker, next(iter(project.containers_of(name)))):
         await running.make_idle(docker, name)
-
-
-def _dependents(model: Model, name: str) -> list[str]:
-    return [other for other, service in model["services"].items() if name in service.get("depends_on", ())]
-
-
-def _may_end(model: Model, name: str) -> bool:
-    """Return whether nothing in the Compose file shows that a service serves."""
-    service = model["services"][name]
-    check = service.get("healthcheck")
-    serves = service.get("ports") or (check and not check.get("disable")) or _dependents(model, name)
-    return not serves and deploy.restart_policy(service) == "no"
 
 
 async def _ends_soon(docker: DockerClient, container: str) -> bool:

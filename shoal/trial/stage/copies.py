@@ -23,6 +23,7 @@ from shoal.trial.plan.experiment import Experiment
 from shoal.trial.plan.schedule import Schedule
 from shoal.trial.records import ExperimentRecord
 from shoal.trial.stage.fault_free import pause_after, wait_until_tests_pass
+from shoal.trial.stage.fresh_data import is_recovery_proven, renew_used_data, run_without_blaming_used_data
 from shoal.trial.stage.repeats import Repeats
 from shoal.trial.stage.stage import POLL_S, ExperimentsStopped, Stage
 from shoal.trial.stage.turns import Turns
@@ -159,6 +160,8 @@ class ProjectCopy:
     async def wait_for_turn(self) -> None:
         """Wait until the tests may run. A fault that lasts as long as a test run must begin only then."""
         began = self.stage.now()
+        if self.shared.baseline.run_on_used_data and is_recovery_proven(self.stage):
+            await renew_used_data(self.stage)
         await self.shared.turns.begin_run(self.number)
         self.held_up_s += self.stage.now() - began
 
@@ -168,7 +171,9 @@ class ProjectCopy:
 
     async def run_tests(self, without: Collection[str] = (), extra_s: float = 0.0) -> UserTestsResult:
         """Run the tests once. A run in which tests have skipped themselves has not passed."""
-        run = await self._run_and_check_tests(without, extra_s)
+        await self.wait_for_turn()
+        run_once = partial(self._run_and_check_tests, without, extra_s)
+        run = await run_without_blaming_used_data(self.stage, self.shared.baseline, run_once)
         if run.problem:
             run = await self._with_absences(run, without)
         self.passes += not run.problem
@@ -250,6 +255,8 @@ class ProjectCopy:
     async def make_ready(self) -> None:
         """Replace a spoiled copy with new containers and empty volumes. Raises ExperimentsStopped."""
         if await self.still_works():
+            if self.shared.baseline.run_on_used_data:
+                await renew_used_data(self.stage)
             return
         await self.finish_waits()
         await self.running.aclose()

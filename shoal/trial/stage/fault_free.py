@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 
 from shoal.cluster.calls.entries import Link, is_troubled
 from shoal.node.chaos.durations import span
@@ -17,6 +18,7 @@ from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.options import START_FACTOR, TryCommandOptions
 from shoal.trial.plan.choice import running_services
+from shoal.trial.stage.fresh_data import needs_fresh_data, renew_used_data
 from shoal.trial.stage.stage import ExperimentsStopped, Stage
 from shoal.trial.stage.start_logs import describe_containers
 
@@ -83,7 +85,9 @@ def _is_turned_away(stage: Stage, run: UserTestsResult) -> bool:
 
 async def measure_baseline(stage: Stage, tests: Tests, first: UserTestsResult) -> FaultFreeBaseline:
     """Go on running the tests without faults, after their first pass. Raises ExperimentsStopped."""
-    runs = await _repeat_tests(stage, tests)
+    runs, on_used_data = await _repeat_tests(stage, tests)
+    if on_used_data:
+        first = runs[-1]
     if _is_turned_away(stage, runs[-1]):
         reason = "the tests end without an error, but no service has served them: do they skip themselves?"
         raise ExperimentsStopped(reason, runs[-1].output, await describe_containers(stage.run))
@@ -141,6 +145,7 @@ async def measure_baseline(stage: Stage, tests: Tests, first: UserTestsResult) -
             for service in busy
             if service in consumers and any(job_marks([period], idle[service]) for period in busy[service])
         ),
+        run_on_used_data=on_used_data,
         testers=stage.testers,
         services_with_tests=frozenset(stage.services_with_tests),
         unreached=frozenset(_visible_services(stage, jobs) - reached),
@@ -155,13 +160,21 @@ def _visible_services(stage: Stage, jobs: set[str]) -> set[str]:
     }
 
 
-async def _repeat_tests(stage: Stage, tests: Tests) -> list[UserTestsResult]:
-    runs = [await stage.run_tests(tests, RUN_S_MAX)]
+async def _repeat_tests(stage: Stage, tests: Tests) -> tuple[list[UserTestsResult], UserTestsResult | None]:
+    """Return the usual runs, and the run on used data if the tests pass only on fresh data."""
+    run_tests = partial(stage.run_tests, tests, RUN_S_MAX)
+    runs, on_used_data = [await run_tests()], None
+    if runs[0].problem and await needs_fresh_data(stage, run_tests):
+        on_used_data = stage.with_calls(runs[0])
+        await renew_used_data(stage)
+        runs = [await run_tests()]
     while not runs[-1].problem:
         await stage.sleep(PAUSE_S)
         if len(runs) >= RUNS_MIN and stage.now() >= runs[0].began + WATCHED_S:
-            return runs
-        runs.append(await stage.run_tests(tests, RUN_S_MAX))
+            return runs, on_used_data
+        if on_used_data:
+            await renew_used_data(stage)
+        runs.append(await run_tests())
     raise ExperimentsStopped(
         "the tests are flaky without a fault, or depend on what their earlier runs have left: "
         f"they passed, and then failed in run {len(runs) + 1} ({runs[-1].problem})",
@@ -173,14 +186,14 @@ async def _watch_background(
     stage: Stage, runs: Sequence[UserTestsResult], services: Sequence[str]
 ) -> tuple[dict[str, list[list[Message]]], dict[str, list[Message]]]:
     """Return the messages of each service in each run, and in a period in which no tests run."""
-    starts = [*(run.began for run in runs), stage.now()]
+    idle_since = stage.now()
+    breaks = [*(run.began for run in runs), *stage.renewed_at, idle_since]
+    ends = [min(at for at in breaks if at > run.began) for run in runs]
     if services:
         await stage.sleep(max(WATCHED_S, min(IDLE_S_MAX, runs[-1].ended - runs[-1].began)))
     calls = stage.calls.calls_between(-math.inf)
     busy = {
-        service: [
-            messages_of(service, calls, run.began, end) for run, end in zip(runs, starts[1:], strict=True)
-        ]
+        service: [messages_of(service, calls, run.began, end) for run, end in zip(runs, ends, strict=True)]
         for service in services
     }
-    return busy, {service: messages_of(service, calls, starts[-1], math.inf) for service in services}
+    return busy, {service: messages_of(service, calls, idle_since, math.inf) for service in services}

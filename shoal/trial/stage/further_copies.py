@@ -14,6 +14,7 @@ from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.schedule import FIRST_COPY
 from shoal.trial.stage.copies import Hosting, ProjectCopy, Shared
 from shoal.trial.stage.final_check import checked_stage
+from shoal.trial.stage.fresh_data import NEEDS_FRESH_DATA
 from shoal.trial.stage.stage import ExperimentsStopped, Inconclusive, Stage
 
 ONE_COPY = "the experiments ran one after the other, because"
@@ -35,6 +36,8 @@ class FurtherCopies:
 
     async def prepare(self, first: ProjectCopy) -> None:
         """Find out whether further copies can run. Call it while the user's folders have seen no fault."""
+        if first.shared.baseline.run_on_used_data:
+            self._give_up(f"{ONE_COPY} {NEEDS_FRESH_DATA}")
         if self._may_add and (reason := self._hosting.reason_for_one_copy() or _outside_server(first.stage)):
             self._give_up(f"{ONE_COPY} {reason}")
         self._may_add &= self._is_worth_starting(FIRST_COPY + 1, first.shared)

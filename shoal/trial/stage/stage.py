@@ -7,10 +7,10 @@ import itertools
 import json
 import random
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Collection
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import replace
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol, TypeVar
 
 from msgspec import structs
 
@@ -56,6 +56,24 @@ class TestsPlace(NamedTuple):
 
 
 REAL_FOLDERS = TestsPlace()
+Value = TypeVar("Value")
+
+
+class TestsEngine(Protocol):
+    """The Docker engine through which tests on this machine reach the project."""
+
+    @property
+    def services_with_tests(self) -> set[str]:
+        """The services in whose containers the tests have run a command."""
+
+    async def serve_run(self, run: Awaitable[Value]) -> Value:
+        """Wait for one run of the tests, and then end the containers and commands that it has left."""
+
+    async def set_paused(self, *, is_paused: bool) -> None:
+        """Stop or continue the tests that run in containers."""
+
+    def fix_project(self) -> None:
+        """From now on, refuse requests that would need another project."""
 
 
 class ExperimentsStopped(Exception):
@@ -99,6 +117,12 @@ class Stage:
         """The services in whose containers the tests run, so that the tests end and pause with them."""
         self._numbers = itertools.count()
         self.junit: JUnitFiles | None = None
+        self.engine: TestsEngine | None = None
+        self.renew: Callable[[], Awaitable[None]] | None = None
+        """Replaces all containers and volumes of the project. It can raise ExperimentsStopped."""
+        self.renewed_at: deque[float] = deque(maxlen=RUNS_MAX)
+        self.has_used_data = False
+        """Whether the tests have run since the volumes were empty."""
         self._place = place
         self.has_view = place != REAL_FOLDERS
         """Whether the tests run in a private view of the user's folders, where no failure is a verdict."""
@@ -158,7 +182,10 @@ class Stage:
             if tests.local:
                 self.run.executor.local_commands.set_paused(is_paused=True)
                 paused.callback(self.run.executor.local_commands.set_paused, is_paused=False)
-            if containers := self.containers_with_tests:
+            if self.engine:
+                await self.engine.set_paused(is_paused=True)
+                paused.push_async_callback(self.engine.set_paused, is_paused=False)
+            elif containers := self.containers_with_tests:
                 fault = await self.execute_step(model.PauseStep(containers=containers, **UNTIL_HEALED))
                 paused.push_async_callback(self.heal, fault)
             yield
@@ -192,13 +219,16 @@ class Stage:
             await self._prepare_tests(tests[""])
         began, timeout = self.now(), Seconds(round(limit_s))
         steps = {name: step for name, step in tests.items() if step.container not in without} or tests
-        results = await asyncio.gather(
+        running = asyncio.gather(
             *(
                 self.run.execute_step(next(self._numbers), structs.replace(step, timeout=timeout))
                 for step in steps.values()
             )
         )
-        ended = self.now()
+        results = await (self.engine.serve_run(running) if self.engine else running)
+        ended, self.has_used_data = self.now(), True
+        if self.engine:
+            self.services_with_tests |= self.engine.services_with_tests
         failed = {name: done for name, done in zip(steps, results, strict=True) if done.problem}
         output = "\n".join(done.said.rstrip() for done in failed.values() or results)
         problem = next((done.problem for done in failed.values()), "")

@@ -9,7 +9,7 @@ import os
 import re
 import subprocess
 import warnings
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -224,8 +224,10 @@ class ComposeProjectRunner:
         services = self._file["services"] | dict(services or {})
         return json.dumps(self._file | {"services": services, "volumes": self._volumes[node]})
 
-    async def build_and_start_services(self, docker: DockerClient, may_fail: str = "") -> None:
-        """Build and start all services, and wait until all but ``may_fail`` are healthy.
+    async def build_and_start_services(
+        self, docker: DockerClient, may_fail: str | Collection[str] = ""
+    ) -> None:
+        """Build and start all services, and wait until all but those in ``may_fail`` are healthy.
 
         Raises StepFailed and Unsupported.
         """
@@ -240,12 +242,13 @@ class ComposeProjectRunner:
                         other in project.services_in_dependency_order
                         and how["condition"] != "service_started"
                     ):
-                        await self._wait_for_service(docker, other, ends=how["condition"] == COMPLETED)
+                        await self.wait_for_service(docker, other, ends=how["condition"] == COMPLETED)
                 for node in dict.fromkeys(project.hosts_of(name)):
                     await self._start_service(docker, name, node)
+            unchecked = [may_fail] if isinstance(may_fail, str) else may_fail
             for name in project.services_in_dependency_order:
-                if name != may_fail:
-                    await self._wait_for_service(docker, name, ends=False)
+                if name not in unchecked:
+                    await self.wait_for_service(docker, name, ends=False)
         except ProjectStartFailed as error:
             self._testbed.crash_logs.scan_new_lines()
             if troubles := self._testbed.crash_logs.troubles:  # the project may be right
@@ -390,7 +393,8 @@ class ComposeProjectRunner:
             docker.containers[name] = self.project.make_tracked_container(service, container)
             await self._reject_substituted_image(docker, name, node)
 
-    async def _wait_for_service(self, docker: DockerClient, service: str, *, ends: bool) -> None:
+    async def wait_for_service(self, docker: DockerClient, service: str, *, ends: bool) -> None:
+        """Wait until a service is ready, or with ``ends`` until it has ended. Raises StepFailed."""
         for name in self.project.containers_of(service):
             await wait_for_container(
                 docker, name, self._log, ends=ends, is_patient=self._testbed.is_disposable

@@ -1,0 +1,87 @@
+"""Learns the project from the tests' own Compose commands, if Shoal cannot find or start it by itself."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
+from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, InvalidComposeProject, read_model
+from shoal.cluster.testbed.compose_files import compose_command
+from shoal.cluster.testbed.interrupts import run_until_interrupt
+from shoal.cluster.testbed.temporary import temporary_cluster
+from shoal.scenario.compose.names import NAME
+from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.scenario.play.local_command import run_local_command
+from shoal.scenario.schema.model import Scenario
+from shoal.scenario.worlds.testbed import Unsupported
+from shoal.trial.engine.declaration import Declarations, Definition, ProjectRedefined
+from shoal.trial.engine.state import EngineSettings
+from shoal.trial.live.tests_engine import engine_for_tests, take_local_image
+from shoal.trial.options import TryCommandOptions
+from shoal.trial.stage.fault_free import RUN_S_MAX
+
+FIRST_CALL_S = 20.0
+"""A command that has not called Docker after this time is taken to need a running project."""
+
+
+def find_project(
+    find_files: Callable[[], tuple[Path, ...]],
+    options: TryCommandOptions,
+    settings: Mapping[str, str],
+    output: ComposeProgressLogger,
+    *,
+    local_images: bool,
+) -> Definition:
+    """Read the project, or else learn it from the tests. Raises Unsupported and ClusterError."""
+    try:
+        files = find_files()
+        return Definition(read_model(files, output.warn_once), files)
+    except InvalidComposeProject:
+        raise
+    except Unsupported as error:  # the tests may name the file, or set the variable that it needs
+        if not options.has_local_tests:
+            raise
+        compose_command()  # without it, the tests can start nothing either
+        output.log(f"Shoal cannot read the project by itself: {error}")
+        if found := discover_project(options, settings, output.log, local_images=local_images):
+            return found
+        raise
+
+
+def discover_project(
+    options: TryCommandOptions, settings: Mapping[str, str], say: Callable[[str], None], *, local_images: bool
+) -> Definition | None:
+    """Run the tests on an empty host until they start a Compose project, and return that project.
+
+    Return None if they start none. Raises ClusterError and KeyboardInterrupt.
+    """
+    say("Running your command, to see whether it starts a Compose project by itself")
+    scenario, empty = Scenario(title=NAME, nodes=1, settings=dict(settings)), {"name": NAME, "services": {}}
+    project = DeployableComposeProject.from_compose_model(empty, scenario)
+    with temporary_cluster(scenario, lambda _: None, saves_cpu=True) as cluster:
+        engine_settings = EngineSettings(
+            project=project,
+            deployed=project,
+            declarations=Declarations(Definition(empty, ())),
+            add_notes=say,
+            take_image=partial(take_local_image, cluster, lambda *_: None, local_images=local_images),
+        )
+        run_until_interrupt(_run_tests(cluster, engine_settings, options))
+    return engine_settings.declarations.wanted
+
+
+async def _run_tests(cluster: str, settings: EngineSettings, options: TryCommandOptions) -> None:
+    async with engine_for_tests(cluster, settings) as engine:
+        tests = run_local_command(options.command, options.folder, RUN_S_MAX, variables=engine.variables)
+        running = asyncio.ensure_future(engine.serve_run(tests))
+        try:
+            await asyncio.wait([running], timeout=FIRST_CALL_S)
+            if engine.engine.state.is_used:
+                await asyncio.wait([running])
+        finally:
+            running.cancel()
+            with suppress(ProjectRedefined, asyncio.CancelledError):
+                await running

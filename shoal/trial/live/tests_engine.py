@@ -1,0 +1,88 @@
+"""Gives the tests on this machine their Docker engine, for as long as one start of the project lasts."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
+from contextlib import AsyncExitStack, asynccontextmanager
+from dataclasses import dataclass
+from typing import TypeVar
+
+from shoal.cluster.record import ClusterError, require_running_cluster
+from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
+from shoal.cluster.testbed.images.wanted import WantedImage
+from shoal.trial.engine.commands import write_commands
+from shoal.trial.engine.declaration import ProjectRedefined
+from shoal.trial.engine.server import ProjectEngine, serving
+from shoal.trial.engine.state import EngineSettings
+
+Value = TypeVar("Value")
+
+
+async def _check_nothing() -> None:
+    """Stand for a check that is not needed."""
+
+
+@dataclass(slots=True)
+class LiveTestsEngine:
+    """Implements TestsEngine. ``variables`` lead the tests to it."""
+
+    engine: ProjectEngine
+    variables: Mapping[str, str]
+    check_start: Callable[[], Awaitable[None]] = _check_nothing
+    """Checks the services whose start may have failed only because it is the tests' job."""
+
+    @property
+    def services_with_tests(self) -> set[str]:
+        return self.engine.state.services_with_tests
+
+    async def serve_run(self, run: Awaitable[Value]) -> Value:
+        declarations = self.engine.state.settings.declarations
+        running = asyncio.ensure_future(run)
+        redefining = asyncio.ensure_future(declarations.wait_for_other_project())
+        try:
+            await asyncio.wait([running, redefining], return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            running.cancel()
+            redefining.cancel()
+            await asyncio.wait([running, redefining])
+        await self.engine.end_run()
+        if declarations.wanted:
+            raise ProjectRedefined(declarations.wanted)
+        check_start, self.check_start = self.check_start, _check_nothing
+        await check_start()
+        return running.result()
+
+    async def set_paused(self, *, is_paused: bool) -> None:
+        await self.engine.set_paused(is_paused=is_paused)
+
+    def fix_project(self) -> None:
+        self.engine.state.settings.declarations.is_fixed = True
+
+
+@asynccontextmanager
+async def engine_for_tests(cluster: str, settings: EngineSettings) -> AsyncIterator[LiveTestsEngine]:
+    """Serve the Engine API beside the sockets of a cluster's hosts. Raises ClusterError."""
+    sockets = {
+        entry.config.name: entry.config.socket_path for entry in require_running_cluster(cluster).nodes
+    }
+    socket = next(iter(sockets.values())).with_name("tests.sock")
+    async with AsyncExitStack() as opened:
+        try:
+            variables = write_commands(socket.with_name("commands"), socket)
+            engine = await opened.enter_async_context(serving(socket, sockets, settings))
+        except OSError as error:
+            raise ClusterError(f"the Docker socket for your tests cannot be opened: {error}") from None
+        yield LiveTestsEngine(engine, variables)
+
+
+def take_local_image(
+    cluster: str, add_notes: Callable[..., None], name: str, host: str, *, local_images: bool
+) -> None:
+    """Copy an image from the user's own engine to a host, if that engine has it. Raises Unsupported."""
+    # The image of a step is taken if it is there, but not pulled.
+    wanted = WantedImage(name, host, prefers_original=True, pull_policy="never", step=0)
+    supplier = ImageSupplier([wanted], hosts_of_cluster(cluster), lambda _: None, local_images=local_images)
+    supplier.prepare()
+    if supplier.taken_layers:
+        add_notes(*supplier.notes)
