@@ -13,7 +13,7 @@ from shoal.cluster.testbed.compose.runner import (
     ComposeProgressLogger,
     project_env_var_assignments,
 )
-from shoal.cluster.testbed.compose_files import locate_project
+from shoal.cluster.testbed.compose_files import find_compose_files, locate_project
 from shoal.engines.python_warning import warn_in_command
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.live.deployment import require_published_ports_free

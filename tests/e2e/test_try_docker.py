@@ -1,0 +1,201 @@
+"""The Docker commands of the user's tests lead to the project that `shoal try` has started."""
+
+import json
+import os
+import shutil
+import socket
+import socketserver
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+import pytest
+
+pytestmark = pytest.mark.usefixtures("crun", "lab_home")
+ONLY_BASELINE = ("--budget", "1s", "--settle", "1s")
+OF_STORE = ("--service", "store", "--outage", "2s", "--settle", "3s")
+TEST = "python /app/app.py test"
+RUNNER = """
+services:
+  runner:
+    image: python:built-in
+    command: python /app/app.py TEST web:8000
+    volumes: [".:/app:ro"]
+    depends_on: [web]
+"""
+
+
+class HerEngine(socketserver.StreamRequestHandler):
+    def handle(self):
+        self.server.paths += self.rfile.readline().decode().split()[1:2]
+
+
+class Project:
+    """The folder of a user whose own engine must get no work."""
+
+    def __init__(self, folder, engine):
+        self.folder, self.engine = folder, engine
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.port = free.getsockname()[1]
+        (folder / ".env").write_text(f"PORT={self.port}\n")
+
+    def shoal(self, *words):
+        variables = {"DOCKER_HOST": f"unix://{self.engine.server_address}", "SHOAL_LOCAL_IMAGES": "false"}
+        done = subprocess.run(
+            (sys.executable, "-m", "shoal", *words),
+            cwd=self.folder,
+            env=os.environ | variables,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        # Compose asks for these two when Shoal has it read the project.
+        assert all(path.endswith(("/_ping", "/info")) for path in self.engine.paths)
+        return done
+
+    def try_script(self, script, *options):
+        """Return the result of `shoal try`, after checking that the script has passed without a fault."""
+        (self.folder / "test.sh").write_text(f"set -ex\n{script}")
+        done = self.shoal("try", "--json", *(options or ONLY_BASELINE), "--", "sh", "test.sh")
+        assert done.stdout, done.stderr
+        result = json.loads(done.stdout)
+        assert result["graph"]["links"], f"{done.stderr}\n{result['stopped']}\n{result['output']}"
+        return result
+
+
+@pytest.fixture
+def project(tmp_path):
+    folder = shutil.copytree(Path(__file__).with_name("notes"), tmp_path / "notes")
+    with socketserver.UnixStreamServer(str(tmp_path / "her.sock"), HerEngine) as engine:
+        engine.paths = []
+        threading.Thread(target=engine.serve_forever).start()
+        yield Project(folder, engine)
+        engine.shutdown()
+
+
+def links(result):
+    return {(link["caller"], link["callee"]) for link in result["graph"]["links"]}
+
+
+def errors(result):
+    return [(found["kind"], found["service"]) for found in result["findings"] if found["severity"] == "error"]
+
+
+def test_the_usual_commands_of_compose_do_what_a_script_expects(project):
+    script = f"""
+        compose="docker compose -p ci"
+        $compose up -d --build --wait
+        test "$($compose ps --services | sort | xargs)" = "store web"
+        test "$(docker ps --format '{{{{.Names}}}}' | sort | xargs)" = "ci-store-1 ci-web-1"
+        $compose port web 8000 | grep ':{project.port}$'
+        $compose exec -T web {TEST} localhost:8000
+        $compose logs web | grep 'POST /notes'
+        echo $$ >sent; $compose cp sent web:/tmp/sent
+        test "$(docker exec ci-web-1 cat /tmp/sent)" = $$
+        test "$(echo piped | docker-compose -p ci exec -T web cat)" = piped
+        test "$($compose exec -T web sh -c 'exit 7' || echo $?)" = 7
+        $compose run --rm web {TEST} web:8000
+        test "$($compose run --rm web sh -c 'exit 8' || echo $?)" = 8
+        $compose down --volumes --remove-orphans
+        test -z "$($compose ps --all --quiet)"
+    """
+    assert links(project.try_script(script)) == {("(tests)", "web"), ("web", "store")}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("verb", ["exec -T", "run --rm"])
+def test_a_bug_is_found_and_played_again_although_the_script_ends_with_down(project, verb):
+    script = f"""
+        export BUG=hides-errors
+        trap 'docker compose down -v' EXIT
+        docker compose up -d
+        docker compose {verb} web {TEST} web:8000
+    """
+    result = project.try_script(script, *OF_STORE)
+    assert errors(result) == [("false-success", "web")]
+    saved = next(found["scenario"] for found in result["findings"] if found["severity"] == "error")
+    assert project.shoal("play", "--allow-local", saved).returncode == 1
+
+
+@pytest.mark.long
+def test_the_files_profiles_and_variables_of_the_script_define_the_project(project):
+    extra = "services: {cache: {image: 'nginx:built-in', restart: always, profiles: [ci]}}"
+    (project.folder / "ci.yaml").write_text(extra)
+    (project.folder / "ci.env").write_text(f"PORT={project.port}\nGREETING=hi\n")
+    script = f"""
+        compose="docker compose -f compose.yaml -f ci.yaml --env-file ci.env --profile ci"
+        $compose up -d
+        test "$($compose exec -T web sh -c 'echo $GREETING')" = hi
+        $compose exec -T web {TEST} localhost:8000
+    """
+    assert sorted(project.try_script(script)["graph"]["services"]) == ["cache", "store", "web"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "default",
+    [
+        "",
+        "services: {web: {image: 'nginx:built-in', command: 'false', restart: 'no', ports: ['80']}, next: {image: 'nginx:built-in', depends_on: {web: {condition: service_completed_successfully}}}}",
+    ],
+    ids=["missing", "broken"],
+)
+def test_a_project_that_only_the_script_knows_is_found(project, default):
+    (project.folder / "compose.yaml").rename(project.folder / "ci.yaml")
+    if default:
+        (project.folder / "compose.yaml").write_text(default)
+    script = f"docker compose -f ci.yaml up -d\n{sys.executable} app.py test localhost:{project.port}"
+    assert links(project.try_script(script)) == {("(tests)", "web"), ("web", "store")}
+
+
+@pytest.mark.long
+def test_a_service_that_runs_the_tests_runs_each_time_and_gives_its_exit_code(project):
+    (project.folder / "compose.override.yaml").write_text(RUNNER.replace("TEST", "test"))
+    script = "export BUG=hides-errors\ndocker compose up --exit-code-from runner"
+    result = project.try_script(script, *OF_STORE)
+    assert (errors(result), sorted(result["graph"]["services"])) == (
+        [("false-success", "web")],
+        ["store", "web"],
+    )
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("bug", "expected"), [("", []), ("hides-errors", [("false-success", "web")])])
+def test_tests_that_pass_only_once_get_fresh_data(project, bug, expected):
+    (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")
+    script = f"trap 'docker compose down -v' EXIT\ndocker compose up -d\ndocker compose run web {TEST}-once web:8000"
+    result = project.try_script(script, *OF_STORE)
+    assert (errors(result), result["stopped"]) == (expected, "")
+    assert "undecided" not in [row["effect"] for row in result["rows"]]
+    assert any("only on fresh data" in gap["because"] for gap in result["not_tested"])
+
+
+@pytest.mark.long
+def test_the_tests_can_start_containers_of_their_own(project):
+    (project.folder / "sdk.py").write_text(
+        "import docker\n"
+        "client = docker.from_env()\n"
+        "client.containers.run('nginx:built-in', name='left-over', detach=True)\n"
+        "[web] = client.containers.list(filters={'label': 'com.docker.compose.service=web'})\n"
+        "assert web.exec_run('sh -c \"echo $GREETING\"').output == b'hello\\n'\n"
+    )
+    load = f"--rm -v $PWD:/app:ro python:built-in {TEST}"
+    script = f"""
+        {sys.executable} sdk.py
+        docker run --network notes_default {load} web:8000
+        docker run --network host --ipc host {load} localhost:{project.port}
+        printf 'FROM alpine:built-in\\nRUN echo built >/proof' | docker build -t tool -
+        test "$(docker run --rm tool cat /proof)" = built
+    """
+    assert links(project.try_script(script)) == {("(tests)", "web"), ("web", "store")}
+
+
+@pytest.mark.long
+def test_what_would_undo_an_experiment_is_refused_with_its_reason(project):
+    script = f"""
+        docker compose exec -T web {TEST} localhost:8000
+        docker compose restart store 2>&1 | grep 'shoal try refuses to restart store'
+        docker swarm leave 2>&1 | grep 'shoal try refuses to serve POST /swarm'
+    """
+    assert sum("Shoal has refused" in note for note in project.try_script(script)["notes"]) == 2
