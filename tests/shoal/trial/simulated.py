@@ -68,7 +68,7 @@ class UsersMachine:
     has_view: bool
     pause: PauseSwitch = field(default_factory=PauseSwitch)
 
-    async def run(self, command, folder, limit_s):
+    async def run(self, command, folder, limit_s, variables):
         in_view.set(self.has_view)
         try:
             async with asyncio.timeout(limit_s):
