@@ -36,6 +36,8 @@ class TryCommandOptions:
     budget_s: float = math.inf
     copies: int = COPIES
     """The most copies of the project that run side by side."""
+    all_tests: bool = False
+    """Whether each experiment runs the whole command, even if a few tests cause its call."""
     replayed: SavedFinding | None = None
     """If set, only the experiments of this finding run."""
 
@@ -50,6 +52,9 @@ class ExperimentProgressListener(Protocol):
 
     def show_progress(self, text: str) -> None:
         """Show a line of progress text to the user."""
+
+    def on_planned(self, count: int, with_selection: int, expected_s: float) -> None:
+        """Show how many experiments follow, how many run only a few tests, and their time on one copy."""
 
     def on_experiment_started(self, name: str) -> None:
         """Show that an experiment begins."""

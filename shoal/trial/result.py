@@ -76,6 +76,8 @@ class ExperimentResultRow(msgspec.Struct, frozen=True, kw_only=True):
     """What was seen, in sentences."""
     failed_tests: tuple[str, ...] = ()
     """The names of the tests that failed: after the fault if it stays broken, else during it."""
+    selected_tests: tuple[str, ...] = ()
+    """The only tests that have run during the fault; none if the whole command has."""
     output: str = ""
     """The end of the output of the failed test run."""
     new_lines: tuple[Line, ...] = ()

@@ -31,6 +31,7 @@ from shoal.trial.stage.final_check import checked_stage
 from shoal.trial.stage.further_copies import FurtherCopies
 from shoal.trial.stage.probes import choose_tests
 from shoal.trial.stage.repeats import Repeats
+from shoal.trial.stage.selections import Selections
 from shoal.trial.stage.stage import ExperimentsStopped, Inconclusive, Stage
 from shoal.trial.stage.turns import Turns
 from shoal.trial.worker import CopyWorker
@@ -91,13 +92,20 @@ class ExperimentRunner:
         if doubt := baseline.usual.runs[-1].doubt:
             say(f"Warning: {doubt}. No error counts while that lasts; its experiment is repeated")
         self.recorder.set_plan([experiment.name for experiment in experiments])
-        schedule = Schedule(experiments, baseline.took_s, options.outage_s)
+        selections = Selections(baseline, options)
+        schedule = Schedule(experiments, baseline.took_s, options.outage_s, selections.expected_s)
+        self._progress.on_planned(
+            len(experiments),
+            sum(bool(selections.candidates(one)) for one in experiments),
+            schedule.pending_s(),
+        )
         shared = Shared(
             options=options,
             baseline=baseline,
             recorder=self.recorder,
             schedule=schedule,
             repeats=Repeats(schedule, self.recorder),
+            selections=selections,
             turns=Turns(baseline.took_s + HANG_S),
             say=say,
         )

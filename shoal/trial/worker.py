@@ -13,9 +13,10 @@ from shoal.trial.procedures.diagnosis import related_history
 from shoal.trial.procedures.harm import examine_harm
 from shoal.trial.procedures.outages import plan_follow_ups
 from shoal.trial.procedures.recovery import VIEW_WAIT_SHARE, recover
+from shoal.trial.procedures.screening import Screening
 from shoal.trial.procedures.table import carry_out, recording_failure
 from shoal.trial.procedures.trial import Trial
-from shoal.trial.records import Breakage, BrokenOff, ExperimentRecord, FollowUps, KnownCause
+from shoal.trial.records import Breakage, BrokenOff, FollowUps, KnownCause
 from shoal.trial.stage.copies import ProjectCopy
 from shoal.trial.stage.stage import POLL_S
 
@@ -33,6 +34,7 @@ class CopyWorker:
     ) -> None:
         """``postponed`` has the judgement of each experiment that waits for another attempt."""
         self.copy, self._shared, self._may_begin = copy, copy.shared, may_begin
+        self._screening = Screening(copy)
         self._unpublished: list[Trial] = []
         self._postponed, self._may_postpone = postponed, may_postpone
 
@@ -42,10 +44,19 @@ class CopyWorker:
 
     async def work(self) -> None:
         """Make experiments for as long as the schedule needs this copy. Raises ExperimentsStopped."""
-        copy, schedule = self.copy, self._shared.schedule
-        while self._unpublished or schedule.is_needed(copy.number):
+        try:
+            await self._follow_schedule()
+        finally:
+            self._screening.give_up()
+
+    async def _follow_schedule(self) -> None:
+        copy, schedule, screening = self.copy, self._shared.schedule, self._screening
+        while self._unpublished or screening.needs_check or schedule.is_needed(copy.number):
             experiment = schedule.next_for(copy.number, has_waits=bool(self._unpublished))
-            if self._unpublished and not self._goes_beside_waits(experiment):
+            ends_waits = self._unpublished and not self._goes_beside_waits(experiment)
+            if screening.needs_check and (experiment is None or ends_waits or screening.is_check_due):
+                await screening.check()
+            elif ends_waits:
                 await self._finish_waits()
             elif experiment is None:
                 await copy.stage.sleep(POLL_S)
@@ -60,8 +71,8 @@ class CopyWorker:
         return experiment is not None and experiment.method in BESIDE_WAITS and not is_wait_short
 
     async def _make(self, experiment: Experiment) -> None:
-        trial, recorder = Trial(self.copy, ExperimentRecord(experiment)), self._shared.recorder
-        record = await carry_out(trial)
+        trial, recorder = await self._screening.make(experiment), self._shared.recorder
+        record = trial.record if trial.selection else await carry_out(trial)
         while self._may_hide_more(trial):
             recorder.add_findings(judge_experiment(trial.case))
             await carry_out(trial)
@@ -82,7 +93,8 @@ class CopyWorker:
 
     def _may_view_be_broken(self, trial: Trial) -> bool:
         """Return whether a trial has ended with failed tests in a view, which no finding explains."""
-        return self._has_view and trial.has_failure_lasted and not trial.record.all_of(KnownCause)
+        is_open = trial.has_failure_lasted and trial.selection is None  # else the whole command follows
+        return self._has_view and is_open and not trial.record.all_of(KnownCause)
 
     async def _rule_out_view(self, trial: Trial) -> None:
         """Run the tests once more. A pass shows that the fault has made them fail, and not their view."""

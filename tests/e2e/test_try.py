@@ -74,6 +74,9 @@ class User:
 
     def rows_until(self, last, *words):
         """Interrupt `shoal try` after an experiment, and return its rows by fault."""
+        return {row["fault"]: row for row in self.result_until(last, *words)["rows"]}
+
+    def result_until(self, last, *words):
         with self.start("try", "--json", "--settle", "3s", "--outage", "4s", *words) as process:
             next(line for line in process.stderr if f"] {last}: " in line)
             time.sleep(0.2)
@@ -82,7 +85,7 @@ class User:
         assert (process.returncode, result["stopped"]) == (130, "it was interrupted")
         assert result["left_out"]
         assert list((self.folder / "home").glob("*play*/")) == []
-        return {row["fault"]: row for row in result["rows"]}
+        return result
 
 
 @pytest.fixture

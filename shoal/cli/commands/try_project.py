@@ -85,6 +85,11 @@ class _CommandWithTestArguments(click.Command):
     help="The most copies of the project that run side by side, while cores and memory are free.",
 )
 @click.option(
+    "--all-tests",
+    is_flag=True,
+    help="Run all tests in each experiment, and not only those that cause its call.",
+)
+@click.option(
     "--scenarios",
     type=click.Path(file_okay=False, writable=True, path_type=Path),
     default="shoal-try",

@@ -216,7 +216,20 @@ class WriteCounter:
             if request.may_write:
                 numbers[key := self._usual.key_of(request)] += 1
                 triggers[Trigger(*key, numbers[key])] = request
-        return triggers
+        return self._numbered_as_usual(triggers, run.only) if run.only else triggers
+
+    def _numbered_as_usual(
+        self, triggers: dict[Trigger, Call], tests: Collection[str]
+    ) -> dict[Trigger, Call]:
+        """Give the triggers of some tests the numbers that they have in a run of all tests."""
+        whole = self._usual.runs[-1]
+        usual: defaultdict[tuple[Link, str], list[Trigger]] = defaultdict(list)
+        for trigger, request in self._triggers(whole).items():
+            if (test := whole.timeline.test_at(request.began)) is None or test.name in tests:
+                usual[trigger[:2]].append(trigger)
+        return {
+            usual[trigger[:2]].pop(0): request for trigger, request in triggers.items() if usual[trigger[:2]]
+        }
 
     def _writes_of_run(
         self, run: UserTestsResult, earlier: Sequence[Call]

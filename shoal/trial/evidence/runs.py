@@ -32,6 +32,8 @@ class UserTestsResult:
     """Whether a failed run could not connect to a service that it calls, which leaves no call."""
     was_cut_off: bool = False
     """Whether the container in which a failed run takes place was down, or has ended meanwhile."""
+    only: tuple[str, ...] = ()
+    """The tests that the run was limited to; none for the whole command."""
     timeline: Timeline = field(default_factory=Timeline)
     calls: Sequence[Call] = ()
     """All calls that began during the run, in order."""

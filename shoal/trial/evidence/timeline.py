@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import NamedTuple
+from dataclasses import dataclass, replace
 
 
-class TimedTest(NamedTuple):
+@dataclass(frozen=True)
+class TimedTest:
     """A test. Its fixtures are set up before its body, and torn down after it."""
 
     name: str
@@ -17,6 +17,16 @@ class TimedTest(NamedTuple):
     body_ended: float
     ended: float
     has_passed: bool
+
+    @property
+    def file(self) -> str:
+        """The file that has the test."""
+        return self.name.partition("::")[0]
+
+    def shifted(self, by_s: float) -> TimedTest:
+        """Return the test with the times of another clock."""
+        times = "began", "body_began", "body_ended", "ended"
+        return replace(self, **{name: getattr(self, name) + by_s for name in times})
 
 
 @dataclass(frozen=True)
@@ -35,6 +45,11 @@ class Timeline:
         """Return the test that was running at a time, with its fixtures."""
         position = bisect_right(self.tests, at, key=lambda test: test.began)
         return self.tests[position - 1] if position and at <= self.tests[position - 1].ended else None
+
+    def phase_at(self, at: float) -> tuple[str, int] | None:
+        """Return the name of the test at a time, with 0 for its set-up, 1 for its body, and 2 after that."""
+        test = self.test_at(at)
+        return test and (test.name, (at >= test.body_began) + (at > test.body_ended))
 
     def test_in_body_at(self, at: float) -> TimedTest | None:
         """Return the test whose body was running at a time."""

@@ -178,6 +178,7 @@ def _finished_row(judgement: Judgement, case: Case, failure: UserTestsResult | N
         effect="undecided" if judgement.undecided else effect,
         findings=tuple(entry.finding.id for entry in confirmed),
         reasons=tuple(dict.fromkeys(reasons)),
+        selected_tests=next((run.only for run in record.runs), ()),
         exits=programs.error_exits_of(record),
         recovered_s=row.recovered_s if failure else None,
         took_s=round(record.took_s, 3),

@@ -39,7 +39,7 @@ def counts_in_view(judgement: Judgement, case: Case) -> bool:
     runs = case.record.runs
     if judgement.undecided or judgement.questions or has_new_finding(judgement, case):
         return False
-    if not all(case.usual.is_as_thorough(run) for run in runs if not run.problem):
+    if not all(case.usual.is_as_thorough(run) for run in runs if not (run.problem or run.only)):
         return False
     failed = [run for run in runs if run.problem]
     if not failed:

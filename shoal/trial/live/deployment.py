@@ -28,6 +28,7 @@ from shoal.trial.live.tests_service import start_with_tests_service
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.layout import published_ports, services_by_container
 from shoal.trial.result import TESTS
+from shoal.trial.stage.pytest_link import temporary_pytest_link
 from shoal.trial.stage.stage import REAL_FOLDERS, ExperimentsStopped, Stage, TestsPlace
 from shoal.trial.stage.start_logs import describe_containers
 
@@ -90,7 +91,9 @@ class Deployment:
                 calls.reset_time_origin(testbed.now())
                 testbed.start_scenario_clock()
                 await run.start_observers_and_traffic(snapshot_every_s=IDLE_PAUSE_S, records_outages=False)
-                yield Stage(run, calls, self.project, self.options, self.tests_place)
+                stage = Stage(run, calls, self.project, self.options, self.tests_place)
+                with temporary_pytest_link(self.tests_place.root) as stage.pytest:
+                    yield stage
             finally:
                 await follower.close()
                 await run.tasks.close()

@@ -16,6 +16,7 @@ from shoal.trial.evidence.sites import CallSite
 from shoal.trial.findings import NotTested
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment, Method
+from shoal.trial.plan.order import in_order
 from shoal.trial.result import TESTS, CallGraphEdge
 
 SITES_MAX = 6
@@ -41,7 +42,7 @@ class Plan:
 def plan_experiments(
     project: DeployableComposeProject, baseline: FaultFreeBaseline, options: TryCommandOptions
 ) -> Plan:
-    """Plan the experiments. Each method runs for all services before the next, so a budget cuts depth."""
+    """Plan the experiments, in the order in which one copy makes them."""
     planner = _Planner(project, baseline, options)
     for service in planner.targets:
         planner.add_service(service)
@@ -49,20 +50,9 @@ def plan_experiments(
         if planner.is_chosen(link):
             planner.add_link(link)
     planner.add_groups()
-    order = list(Method)
     unique = {experiment.name: experiment for experiment in planner.plan.experiments}
-    planner.plan.experiments = sorted(
-        unique.values(),
-        key=lambda experiment: (
-            order.index(experiment.method),
-            # Proxies have the longest timeouts, so their waits begin first.
-            experiment.method in (Method.HOLD_REPLY, Method.HOLD_CONNECT)
-            and not planner.is_caller(experiment.service),
-            experiment.site.skip if experiment.site else 0,
-            experiment.site is not None and not experiment.site.serves_write,
-            planner.is_caller(experiment.service),
-        ),
-    )
+    callers = {link.caller for link in planner.links}
+    planner.plan.experiments = in_order(unique.values(), callers, baseline.testers)
     return planner.plan
 
 
@@ -187,6 +177,10 @@ class _Planner:
         self._add_writes(link, [site for site in sites if site.is_write])
         self._add_unread_writes(link, [site for site in sites if site.is_write and not site.kind])
         self._add_reads_and_holds(link, sites)
+        is_inside = link.caller in self._testers and link.callee in self._baseline.stores_of_tests
+        if is_inside and any(site.is_write for site in sites):
+            what = f"whether the application inside the tests hides a failed write to {link.callee}"
+            self._leave_out(what, "Shoal does not see its answers to the tests")
         if link.caller == TESTS:
             if link.callee in self._baseline.stores_of_tests:
                 what = f"the timeout of {TESTS} for connecting to {link.callee}"
@@ -204,7 +198,7 @@ class _Planner:
         """Return the tests' own calls that can go wrong. A test that calls a front end only fails."""
         if link.callee in self._baseline.usual.fronts:
             return []
-        own = [site for site in sites if not site.is_fixture]
+        own = [site for site in sites if not site.is_fixture or self._options.replayed is not None]
         if sites and not own:
             self._leave_out(
                 f"the tests' own calls to {link.callee}",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from shoal.trial.plan.experiment import BESIDE_WAITS, Experiment, Method
 
@@ -10,6 +10,8 @@ FIRST_COPY = 1
 """The number of the copy that is spread over several hosts, and whose tests use the real folders."""
 OWN_S = 3.0
 """Shoal's overhead for each experiment, used in the estimate of the remaining time."""
+SELECTION_RUNS = 3
+"""The runs of an experiment's selected tests, with its share of the whole command's runs that follow."""
 HOLDS = (Method.HOLD_REPLY, Method.HOLD_CONNECT)
 SIMPLE_CAUSES = (Method.KILL, Method.NEW_ADDRESS)
 """A breakage that one of these experiments shows is not reported again for a more special fault."""
@@ -32,7 +34,15 @@ HOLDERS_MAX = 2
 class Schedule:
     """Knows which experiments are pending or under way. ``test_s`` is the duration of one test run."""
 
-    def __init__(self, experiments: Sequence[Experiment], test_s: float, outage_s: float) -> None:
+    def __init__(
+        self,
+        experiments: Sequence[Experiment],
+        test_s: float,
+        outage_s: float,
+        selection_s: Callable[[Experiment], float | None] = lambda _: None,
+    ) -> None:
+        """``selection_s`` returns the duration of the tests that an experiment runs in place of all."""
+        self._selection_s = selection_s
         self._test_s, self._outage_s = test_s, outage_s
         self._positions = {experiment: number for number, experiment in enumerate(experiments)}
         self.pending = list(experiments)
@@ -74,8 +84,12 @@ class Schedule:
 
     def leave_to_first_copy(self, experiment: Experiment) -> None:
         """Let the first copy repeat an experiment, before those that any copy can make."""
-        self.finish(experiment)
         self._repeated.add(experiment)
+        self.put_back(experiment)
+
+    def put_back(self, experiment: Experiment) -> None:
+        """Make an experiment pending again."""
+        self.finish(experiment)
         self.pending.append(experiment)
         self._sort_pending()
 
@@ -124,6 +138,8 @@ class Schedule:
 
     def estimate_s(self, experiment: Experiment) -> float:
         """Return how long an experiment takes if it finds nothing."""
+        if (selection_s := self._selection_s(experiment)) is not None:
+            return SELECTION_RUNS * selection_s + OWN_S / 2
         return OWN_S + 2 * self._test_s + self._outage_s * OUTAGE_SHARES.get(experiment.method, 0.0)
 
     def pending_s(self) -> float:

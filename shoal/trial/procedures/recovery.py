@@ -23,7 +23,7 @@ from shoal.trial.procedures.exits import (
 )
 from shoal.trial.procedures.known_causes import known_damage, restart_known_culprits
 from shoal.trial.procedures.leftovers import is_known_leftover
-from shoal.trial.procedures.trial import HANG_S, Trial
+from shoal.trial.procedures.trial import HANG_S, NeedsAllTests, Trial
 from shoal.trial.records import KnownCause, Leftovers, Recovery, SilentCallers
 from shoal.trial.stage.fault_free import pause_after
 
@@ -48,6 +48,9 @@ async def recover(trial: Trial, first: UserTestsResult | None = None) -> bool:
     fault. If it has passed, it counts as one of the needed passes.
     """
     copy, stage = trial.copy, trial.stage
+    if trial.selection:
+        await _recover_at_once(trial)
+        return True
     after = [first] if first else []
     counted = int(first is not None and not first.problem)
     helped: list[str] = []
@@ -84,6 +87,17 @@ async def recover(trial: Trial, first: UserTestsResult | None = None) -> bool:
         trial.note(_describe_recovery(trial, after, deadline))
     await _wait_for_silent_callers(trial)
     return not helped
+
+
+async def _recover_at_once(trial: Trial) -> None:
+    """Raise NeedsAllTests unless the selected tests pass in their first run, and no program has ended."""
+    if (
+        (await trial.run_tests()).problem
+        or await services_that_exited(trial)
+        or await watch_programs(trial, 0.0)
+    ):
+        raise NeedsAllTests
+    trial.note(Recovery(0.0, is_seen_late=False))
 
 
 def _is_better_left_to_first_copy(trial: Trial, last: UserTestsResult) -> bool:
@@ -123,6 +137,8 @@ async def recover_from_call_fault(trial: Trial, faulted: FaultedRun) -> None:
 
 async def leave_wrong_data(trial: Trial) -> None:
     """End a fault whose harm to the data is known. The next use of the copy finds out if the harm lasts."""
+    if trial.selection:
+        raise NeedsAllTests
     trial.copy.condition = "unknown"
     if await services_that_exited(trial):
         await restart_stopped_programs(trial)

@@ -11,9 +11,11 @@ from typing import Any, TypeVar
 
 from shoal.cluster.calls.entries import Call, Link, has_size_like, link_of
 from shoal.scenario.schema import model
+from shoal.trial.evidence.answers import last_attempts
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.evidence.jobs import Message, messages_of
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
+from shoal.trial.evidence.selection import Selection
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.findings import TryFinding
@@ -46,6 +48,10 @@ class CopyReplaced(Inconclusive):
     """A control has needed a fresh start in the middle of an experiment, which must begin again."""
 
 
+class NeedsAllTests(Exception):
+    """Selected tests cannot show that a fault does no harm. The experiment has no fault left."""
+
+
 @contextmanager
 def confirming(seen: str) -> Iterator[None]:
     """Keep harm that has been seen from becoming a mere gap, if its control or second try misses the call."""
@@ -73,6 +79,8 @@ class Trial:
 
     copy: ProjectCopy
     record: ExperimentRecord
+    selection: Selection | None = None
+    """The tests that run in place of all. Then a procedure can raise NeedsAllTests."""
     began: float = 0.0
     healed: float = 0.0
     listening: float = 0.0
@@ -194,7 +202,8 @@ class Trial:
     def scope_of(self, site: CallSite) -> dict[str, Any]:
         """Return the keys of a fault step that select the calls of a site."""
         callees = self.copy.containers_of([site.link.callee])
-        scope = {"request": site.kind or "*", "skip": site.skip, **UNTIL_HEALED}
+        skip = self.selection.skip if self.selection else site.skip
+        scope = {"request": site.kind or "*", "skip": skip, **UNTIL_HEALED}
         if site.link.caller == TESTS:
             return {"containers": callees, "outside": True, **scope}
         return {"containers": self.copy.containers_of([site.link.caller]), "to": callees, **scope}
@@ -243,7 +252,8 @@ class Trial:
         self, without: Sequence[str] = (), extra_s: float = 0.0, *, is_paused: bool = False
     ) -> UserTestsResult:
         """Run the tests once, and record the run. ``is_paused`` says that Shoal is going to pause them."""
-        run = replace(await self.copy.run_tests(without, extra_s), was_paused=is_paused)
+        only = self.selection.tests if self.selection else ()
+        run = replace(await self.copy.run_tests(without, extra_s, only), was_paused=is_paused)
         self.record.runs.append(run)
         self._runs_by_stage.setdefault(self.stage, []).append(run)
         if run.problem:
@@ -263,6 +273,10 @@ class Trial:
                 await self.heal(fault)
             run = self.stage.with_calls(testing.result(), self.healed if self.site.is_late else 0.0)
             hits = run.hits_of(fault)
+            if self.selection and not (
+                hits and run.problem and any(map(self.usual.is_in_trouble, last_attempts(run, self.usual)))
+            ):
+                raise NeedsAllTests  # any test may notice what the application has made of the fault
             if hits and (self._is_at_site(hits[0]) or (run.problem and not self.site.is_in_job)):
                 self.faulted = FaultedRun(run, fault, hits[0])
                 return self.faulted

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from shoal.judge.values import counted
 from shoal.trial.findings import TryFinding
 from shoal.trial.labels import for_display
 from shoal.trial.report.groups import shared_cause
@@ -24,6 +25,13 @@ class ProgressLines:
         self._set_status("")
         self._print_line(for_display(text))
         self._set_status(for_display(self._running))
+
+    def on_planned(self, count: int, with_selection: int, expected_s: float) -> None:
+        time = f"{round(expected_s / 60)} min" if expected_s >= 90 else format_duration(expected_s)
+        selected = f"; {with_selection} of them with only the tests that cause their call" * bool(
+            with_selection
+        )
+        self.show_progress(f"Making {counted(count, 'experiment')}, in about {time} on one copy{selected}")
 
     def on_experiment_started(self, name: str) -> None:
         self._running = name

@@ -24,6 +24,7 @@ from shoal.trial.plan.schedule import Schedule
 from shoal.trial.records import ExperimentRecord
 from shoal.trial.stage.fault_free import pause_after, wait_until_tests_pass
 from shoal.trial.stage.repeats import Repeats
+from shoal.trial.stage.selections import Selections
 from shoal.trial.stage.stage import POLL_S, ExperimentsStopped, Stage
 from shoal.trial.stage.turns import Turns
 
@@ -65,6 +66,7 @@ class Shared:
     recorder: ResultRecorder
     schedule: Schedule
     repeats: Repeats
+    selections: Selections
     turns: Turns
     say: Callable[[str], None]
     late_jobs: set[str] = field(default_factory=set)
@@ -166,9 +168,11 @@ class ProjectCopy:
         """Return a context in which no other copy runs tests, so that their load explains no failure."""
         return self.shared.turns.alone(self.number)
 
-    async def run_tests(self, without: Collection[str] = (), extra_s: float = 0.0) -> UserTestsResult:
-        """Run the tests once. A run in which tests have skipped themselves has not passed."""
-        run = await self._run_and_check_tests(without, extra_s)
+    async def run_tests(
+        self, without: Collection[str] = (), extra_s: float = 0.0, only: tuple[str, ...] = ()
+    ) -> UserTestsResult:
+        """Run the tests once, or ``only`` some. Tests that skip themselves have not passed."""
+        run = await self._run_and_check_tests(without, extra_s, only)
         if run.problem:
             run = await self._with_absences(run, without)
         self.passes += not run.problem
@@ -177,21 +181,33 @@ class ProjectCopy:
         if run.problem and is_local and not self.stage.has_view:
             began = time.time() - (self.stage.now() - run.began)
             self.shared.recorder.named_files.read_after_failure(run.output, began)
-        if self.stage.has_view and not (run.problem or self.shared.baseline.usual.is_as_thorough(run)):
+        if self.stage.has_view and not (
+            run.problem or only or self.shared.baseline.usual.is_as_thorough(run)
+        ):
             await self.stage.sleep(POLL_S)  # the log can be late
             return self.stage.with_calls(run)
         return run
 
-    async def _run_and_check_tests(self, without: Collection[str], extra_s: float) -> UserTestsResult:
+    async def _run_and_check_tests(
+        self, without: Collection[str], extra_s: float, only: tuple[str, ...]
+    ) -> UserTestsResult:
         stage, usual = self.stage, self.shared.baseline.usual
         limit_s = GRACE_S + SLOWDOWN * self.shared.baseline.took_s + extra_s
         await self.wait_for_turn()
         try:
-            run = await stage.run_tests(self.shared.baseline.tests, limit_s, without)
+            tests = self.shared.baseline.tests
+            run = await (
+                stage.run_timed_tests(tests, limit_s, only)
+                if only
+                else stage.run_tests(tests, limit_s, without)
+            )
         finally:
             self.shared.turns.end_run(self.number)
         if run.problem:
             return run
+        if only:
+            have_passed = {test.name for test in run.timeline.tests if test.has_passed}.issuperset(only)
+            return run if have_passed else replace(run, problem="not all selected tests have passed")
         if skipped := usual.skipped_tests(run):
             return replace(run, problem="tests have skipped themselves", failed_tests=skipped)
         if run.passed_tests is None and usual.has_given_up_early(run):

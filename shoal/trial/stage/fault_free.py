@@ -25,7 +25,7 @@ RUNS_MIN = 2
 WATCHED_S = 3.0
 """Quick tests are repeated for this time, so that the calls of a worker that polls are seen, too."""
 IDLE_S_MAX = 15.0
-"""Idle services are watched for as long as a run takes, up to this time, so that no timer passes for a job."""
+"""Idle services are watched as long as a run takes, up to this time, so that no timer passes for a job."""
 RUN_S_MAX = 600.0
 PAUSE_S, PAUSE_S_MAX = 0.2, 2.0
 """The time between two runs of the tests. It grows while they fail."""
@@ -156,12 +156,12 @@ def _visible_services(stage: Stage, jobs: set[str]) -> set[str]:
 
 
 async def _repeat_tests(stage: Stage, tests: Tests) -> list[UserTestsResult]:
-    runs = [await stage.run_tests(tests, RUN_S_MAX)]
+    runs = [await stage.run_timed_tests(tests, RUN_S_MAX)]
     while not runs[-1].problem:
         await stage.sleep(PAUSE_S)
         if len(runs) >= RUNS_MIN and stage.now() >= runs[0].began + WATCHED_S:
             return runs
-        runs.append(await stage.run_tests(tests, RUN_S_MAX))
+        runs.append(await stage.run_timed_tests(tests, RUN_S_MAX))
     raise ExperimentsStopped(
         "the tests are flaky without a fault, or depend on what their earlier runs have left: "
         f"they passed, and then failed in run {len(runs) + 1} ({runs[-1].problem})",

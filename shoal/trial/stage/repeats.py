@@ -35,6 +35,14 @@ class Repeats:
             )
             self.withdraw(other.name for other in earlier)
 
+    def put_back(self, experiments: Iterable[Experiment]) -> None:
+        """Take back the rows that some experiments have, and let any copy make those again."""
+        for experiment in experiments:
+            if any(row.name == experiment.name for row in self._recorder.result.rows):
+                self._from_views.pop(experiment.name, None)
+                self._recorder.withdraw_row(experiment.name)
+                self._schedule.put_back(experiment)
+
     def withdraw(self, names: Iterable[str]) -> None:
         """Take back the rows that views have given some experiments, and let the first copy make those."""
         for name in names:

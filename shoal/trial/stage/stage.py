@@ -34,6 +34,7 @@ from shoal.trial.options import TryCommandOptions
 from shoal.trial.records import OwnRestart
 from shoal.trial.result import TESTS
 from shoal.trial.stage.junit_files import JUnitFiles
+from shoal.trial.stage.pytest_link import PytestLink
 from shoal.trial.stage.runner_report import RunnerReport
 
 UNTIL_HEALED: dict[str, Any] = {"at": Seconds(), "lasts": Seconds(FAULT_S_MAX)}
@@ -99,6 +100,7 @@ class Stage:
         """The services in whose containers the tests run, so that the tests end and pause with them."""
         self._numbers = itertools.count()
         self.junit: JUnitFiles | None = None
+        self.pytest: PytestLink | None = None
         self._place = place
         self.has_view = place != REAL_FOLDERS
         """Whether the tests run in a private view of the user's folders, where no failure is a verdict."""
@@ -223,6 +225,25 @@ class Stage:
             doubt=self.doubt_at(ended, failure) if self.calls.is_complete_since(began) else LOG_IS_CUT,
         )
         return self.with_calls(result)
+
+    async def run_timed_tests(
+        self, tests: Tests, limit_s: float, only: tuple[str, ...] = ()
+    ) -> UserTestsResult:
+        """Run all tests, or ``only`` some, and learn when each one runs."""
+        if self.pytest is None or "" not in tests:
+            return await self.run_tests(tests, limit_s)
+        docker, containers, variables = (
+            self.run.docker,
+            self.containers_with_tests,
+            self.run.executor.exec_variables,
+        )
+        await self.pytest.begin_run(docker, containers, only)
+        variables.update(added := await self.pytest.variables_of_command(docker, tests[""].container))
+        run = await self.run_tests(tests, limit_s)
+        for name in added:
+            del variables[name]
+        origin = asyncio.get_running_loop().time() - self.now()
+        return replace(run, only=only, timeline=await self.pytest.end_run(docker, containers, origin))
 
     def with_calls(self, run: UserTestsResult, until: float = 0.0) -> UserTestsResult:
         """Return a run with the calls that the log has for it now, and with those ``until`` a later time."""

@@ -116,7 +116,7 @@ class Commands:
     lmove = blmove
 
 
-async def store(process, data):
+async def store(process, data, port=6379):
     commands, ended = Commands(data), asyncio.Future()
 
     async def handle(stream):
@@ -138,7 +138,7 @@ async def store(process, data):
                 await stream.write(prefix + f":{result}\r\n".encode())
 
     process.signals.on(signal.SIGTERM, lambda: ended.set_result(0))
-    return await serve(process, 6379, handle, ended)
+    return await serve(process, port, handle, ended)
 
 
 @dataclass

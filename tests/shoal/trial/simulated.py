@@ -7,7 +7,7 @@ import asyncio
 import fnmatch
 from collections import defaultdict
 from collections.abc import Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import partial
@@ -37,7 +37,9 @@ from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.choice import plan_experiments
 from shoal.trial.plan.layout import scenario_for_compose_project, services_by_container
 from shoal.trial.result import TESTS
+from shoal.trial.stage.pytest_link import temporary_pytest_link
 from shoal.trial.stage.stage import REAL_FOLDERS, ExperimentsStopped, Stage, TestsPlace
+from tests.shoal.trial.suites import Suite, environment
 
 FRONT, PUBLISHED = "web", 8080
 RUN_S_MAX = 4000
@@ -70,6 +72,7 @@ class UsersMachine:
 
     async def run(self, command, folder, limit_s, variables):
         in_view.set(self.has_view)
+        environment.set(dict(variables))
         try:
             async with asyncio.timeout(limit_s):
                 return Outcome(*await PausableCoroutine(self.pause, self.project.run_tests(self.connect)))
@@ -229,9 +232,10 @@ class SimulatedProject:
         try:
             await set_up(scenario, testbed, run.docker, partial(create, testbed))
             await run.start_observers_and_traffic(snapshot_every_s=15, records_outages=False)
-            yield Stage(
-                run, calls, project, self.options, TestsPlace(("view",)) if has_view else REAL_FOLDERS
-            )
+            place = TestsPlace(("view",)) if has_view else REAL_FOLDERS
+            stage = Stage(run, calls, project, self.options, place)
+            with temporary_pytest_link() if isinstance(self.tests, Suite) else nullcontext() as stage.pytest:
+                yield stage
         finally:
             await run.tasks.close()
             await world.end()

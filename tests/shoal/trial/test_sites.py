@@ -183,7 +183,8 @@ def test_a_server_gets_the_faults_that_its_callers_can_notice():
             "a new address of db",
             "db: new address",
         ),
-        ({"options": {"tester": "web"}, "is_kept_open": True}, "the loss of the host of db", "web: kill"),
+        ({"services_with_tests": {"web"}}, "a stop of web during a request", "web: stop during a request"),
+        ({"unreached": {"db"}}, "whether db works", "db: restart while nobody calls"),
         (
             {"earlier": [call("web>db", "RPUSH", 3, 4)]},
             "RPUSH from web to db",

@@ -7,6 +7,7 @@ from functools import partial
 
 from tests.shoal.trial import applications as app
 from tests.shoal.trial.simulated import Service, SimulatedProject, now
+from tests.shoal.trial.suites import Suite, without_calls
 from tests.tools.known_truth.projects import stores
 from tests.tools.known_truth.projects.model import OUTAGE_S, SETTLE_S, Handler, steps_of
 
@@ -22,6 +23,8 @@ class Project:
     polls: bool = True
     has_fixed_names: bool = False
     stops_at_first_failure: bool = True
+    runner: str = "script"
+    """With "pytest", Shoal can select tests. With "split", only a test of another file looks at each result."""
 
     def tried(self, *patterns, **options):
         parts = dict(self.parts)
@@ -35,7 +38,7 @@ class Project:
         if "batch" in parts:
             services["report"] = Service(partial(_report, parts["batch"]), "no")
         services["web"] = Service(lambda process, volume: _Web(self, process, volume).run())
-        project = SimulatedProject(services, self._test_all)
+        project = SimulatedProject(services, self._test_all if self.runner == "script" else self._suite())
         return project.tried(*patterns, settle_s=SETTLE_S, outage_s=OUTAGE_S, **options)
 
     async def handle(self, handler, process, name):
@@ -76,24 +79,53 @@ class Project:
             except OSError:
                 await asyncio.sleep(1)
 
+    def _suite(self):
+        tests, names = {"test_units.py::test_slow": without_calls}, {}
+
+        async def write(number, place, connect):
+            names[place] = self._name(number)
+            await self._write(connect, place, names[place])
+
+        async def read(place, connect):
+            await self._read(connect, place, names[place])
+
+        async def both(number, place, connect):
+            await write(number, place, connect)
+            await read(place, connect)
+
+        for number, place in enumerate(self._places()):
+            if self.runner == "split":
+                tests[f"test_writes.py::{place}"] = partial(write, number, place)
+                tests[f"test_reads.py::{place}"] = partial(read, place)
+            else:
+                tests[f"test_app.py::{place}"] = partial(both, number, place)
+        return Suite(tests, stops_at_first_failure=self.stops_at_first_failure)
+
+    def _places(self):
+        return [place for place, _ in self.parts if place in ROUTES] or ["notes"]
+
+    def _name(self, number):
+        return str(7000 + number) if self.has_fixed_names else app.new_name()
+
     async def _test_all(self, connect):
         await asyncio.sleep(0.6)
         failures = []
-        for number, place in enumerate([place for place, _ in self.parts if place in ROUTES] or ["notes"]):
+        for number, place in enumerate(self._places()):
             try:
-                await self._test(
-                    connect, place, str(7000 + number) if self.has_fixed_names else app.new_name()
-                )
+                await self._write(connect, place, name := self._name(number))
+                await self._read(connect, place, name)
             except (AssertionError, OSError) as error:
                 failures.append(error)
                 if self.stops_at_first_failure:
                     break
         assert not failures, failures
 
-    async def _test(self, connect, place, name):
+    async def _write(self, connect, place, name):
         if self.has_fixed_names:
             await app.request(connect, "DELETE", name)
         await app.request(connect, ROUTES[place], name)
+
+    async def _read(self, connect, place, name):
         if place == "job" and not self.polls:
             await asyncio.sleep(1.8)
         for _ in range(12 if place == "job" and self.polls else 1):

@@ -1,0 +1,73 @@
+"""Finds the tests that cause the call of a site, and that call again in a run of only those tests."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from shoal.cluster.calls.entries import Call, is_work, link_of
+from shoal.node.calls.kinds import matches_kind
+from shoal.trial.evidence.runs import UserTestsResult
+from shoal.trial.evidence.sites import CallSite
+from shoal.trial.evidence.usual import UsualCalls
+
+TIME_SHARE_MAX, SAVED_S_MIN = 0.7, 1.0
+"""A selection must take at most this share of the time of all tests, and save at least this time."""
+NAMES_BYTES_MAX = 16_000
+"""The names go into a variable of the environment."""
+
+
+@dataclass(frozen=True)
+class Selection:
+    """Tests that pass by themselves, and how many calls of a site's kind they make before the site's call."""
+
+    tests: tuple[str, ...]
+    skip: int
+
+
+def is_worth_selecting(took_s: float, whole: UserTestsResult) -> bool:
+    """Return whether some tests are enough quicker than all tests."""
+    whole_s = whole.ended - whole.began
+    return took_s <= min(TIME_SHARE_MAX * whole_s, whole_s - SAVED_S_MIN)
+
+
+def expected_s(tests: tuple[str, ...], whole: UserTestsResult) -> float:
+    """Return how long the command takes at least if it runs only some tests."""
+    others = (test for test in whole.timeline.tests if test.name not in tests)
+    return whole.ended - whole.began - sum(test.ended - test.began for test in others)
+
+
+def candidates(site: CallSite, whole: UserTestsResult) -> Iterator[tuple[str, ...]]:
+    """Yield the test that causes a site's call, and then that test with those before it in its file."""
+    calls = _calls_like(site, whole)[site.skip :]
+    if not calls or (test := whole.timeline.test_at(calls[0].began)) is None:
+        return
+    until_it = (other for other in whole.timeline.tests if other.began <= test.began and other.has_passed)
+    of_file = tuple(other.name for other in until_it if other.file == test.file)
+    for tests in dict.fromkeys([(test.name,), of_file]) if test.has_passed else ():
+        if sum(map(len, tests)) <= NAMES_BYTES_MAX and is_worth_selecting(expected_s(tests, whole), whole):
+            yield tests
+
+
+def select_for(site: CallSite, usual: UsualCalls, run: UserTestsResult) -> Selection | None:
+    """Find a site's call in a passed run of some tests; None if its test has made other calls than usual."""
+    whole = usual.runs[-1]
+    target = _calls_like(site, whole)[site.skip]
+    phase = whole.timeline.phase_at(target.began)
+
+    def calls_in_phase(one: UserTestsResult) -> list[Call]:
+        return [call for call in _calls_like(site, one) if one.timeline.phase_at(call.began) == phase]
+
+    def causes(one: UserTestsResult) -> list[list[str]]:
+        return [list(map(usual.kind_of, one.tree.ancestors_of(call))) for call in calls_in_phase(one)]
+
+    if causes(run) != causes(whole):
+        return None
+    call = calls_in_phase(run)[calls_in_phase(whole).index(target)]
+    return Selection(run.only, _calls_like(site, run).index(call))
+
+
+def _calls_like(site: CallSite, run: UserTestsResult) -> list[Call]:
+    """Return the calls that the `skip` of a site counts."""
+    on_link = (call for call in run.calls if is_work(call) and link_of(call) == site.link)
+    return [call for call in on_link if matches_kind(site.kind or "*", call.kind)]

@@ -1,0 +1,56 @@
+"""Remembers which experiments can be made with only a few tests, and how that has gone so far."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from shoal.cluster.calls.entries import Link
+from shoal.trial.evidence.baseline import FaultFreeBaseline
+from shoal.trial.evidence.runs import UserTestsResult
+from shoal.trial.evidence.selection import candidates, expected_s
+from shoal.trial.evidence.sites import CallSite
+from shoal.trial.options import TryCommandOptions
+from shoal.trial.plan.experiment import Experiment, Method
+
+METHODS = (Method.LOSE_REPLY, Method.ANSWER_503, Method.LOSE_REQUEST, Method.LOSE_ONCE, Method.CUT_REPLY)
+"""These experiments break one call, and restart nothing, so the harm of several can be looked for at once."""
+FAILED_CHECKS_MAX = 3
+IN_VAIN_MAX = 2
+
+
+class Selections:
+    """What all copies know about running only the tests that cause a call."""
+
+    def __init__(self, baseline: FaultFreeBaseline, options: TryCommandOptions) -> None:
+        self._baseline, self._whole = baseline, baseline.usual.runs[-1]
+        self._is_allowed = not options.all_tests and options.replayed is None
+        self.runs: dict[tuple[str, ...], UserTestsResult] = {}
+        """The run without a fault of each selection that has been tried."""
+        self.needing_all_tests: set[Experiment] = set()
+        self.failed_checks = 0
+        """How often the whole command has failed after selections."""
+        self._by_site: dict[CallSite, list[tuple[str, ...]]] = {}
+        self._in_vain: Counter[Link] = Counter()
+        """How many more experiments on a link have needed all tests than have done without them."""
+
+    def candidates(self, experiment: Experiment) -> list[tuple[str, ...]]:
+        """Return the selections that may do for an experiment, the smallest first."""
+        site = experiment.site
+        if not self._is_allowed or site is None or experiment.method not in METHODS:
+            return []
+        if not (site.is_awaited or site.link.caller in self._baseline.testers):
+            return []  # no request reports the error of a job, so any test may be the one that notices it
+        is_hopeless = self.failed_checks >= FAILED_CHECKS_MAX or self._in_vain[site.link] >= IN_VAIN_MAX
+        if is_hopeless or experiment in self.needing_all_tests:
+            return []
+        if site not in self._by_site:
+            self._by_site[site] = list(candidates(site, self._whole))
+        return self._by_site[site]
+
+    def note_attempt(self, experiment: Experiment, *, has_decided: bool) -> None:
+        """Note whether a selection was enough. It never is for a caller that gets over each fault."""
+        self._in_vain[Link(experiment.caller, experiment.service)] += -1 if has_decided else 1
+
+    def expected_s(self, experiment: Experiment) -> float | None:
+        """Return how long a run of an experiment's selection takes; None if it has none."""
+        return next((expected_s(tests, self._whole) for tests in self.candidates(experiment)), None)

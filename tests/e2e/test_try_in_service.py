@@ -1,0 +1,25 @@
+"""Tests that run in a service are not that service, whichever address they call it at."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.test_try import user  # noqa: F401 - a fixture
+
+pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.usefixtures("crun")]
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("address", ["127.0.0.1", "[::1]", "web"])
+def test_the_service_is_blamed_for_its_own_calls_and_is_killed(user, address):  # noqa: F811
+    (user.folder / "compose.override.yaml").unlink()
+    shutil.copytree(Path(__file__).parent / "notes", user.folder, dirs_exist_ok=True)
+    user.folder.chmod(0o755)
+    tests = "--in", "web", "--", "python", "-S", "/srv/smoke.py", address
+    result = user.result_until("web: kill", "--copies", "1", *tests)
+    links = {(link["caller"], link["callee"]): link["ports"] for link in result["graph"]["links"]}
+    assert links == dict.fromkeys([("(tests)", "store"), ("(tests)", "web"), ("web", "store")], [8000])
+    assert [found["id"] for found in result["findings"]] == ["false-success:web:store:POST-notes@POST-notes"]
+    rows = {(row["caller"], row["service"], row["fault"]): row["effect"] for row in result["rows"]}
+    assert (rows["", "web", "kill"], "fixtures" in str(rows)) == ("recovers", False)

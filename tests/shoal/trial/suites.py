@@ -1,0 +1,61 @@
+"""Stands in for a pytest with Shoal's plugin, on virtual time."""
+
+import asyncio
+import json
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from shoal.trial.stage.pytest_link import TIMES_FILE, VARIABLE
+
+environment = ContextVar("environment")
+"""The variables that Shoal has given the running command."""
+
+
+def now():
+    return asyncio.get_running_loop().time()
+
+
+async def without_calls(connect):
+    await asyncio.sleep(5)
+
+
+@dataclass
+class Suite:
+    """Runs tests by name. Each takes a function that connects to `web`, and fails with an exception."""
+
+    tests: dict
+    set_up: object = None
+    """A fixture, which runs before each test."""
+    stops_at_first_failure: bool = False
+    runs: list = field(default_factory=list)
+    """The selection of each run."""
+
+    async def __call__(self, connect):
+        variables, began, times, failures = environment.get(), now(), [], []
+        self.runs.append(only := json.loads(variables.get(VARIABLE, "[]")))
+        await asyncio.sleep(0.3)
+        for name in (name for name in self.tests if name in only or not only):
+            if not (failures and self.stops_at_first_failure):
+                times.append(await self._run_test(name, connect, failures))
+        if VARIABLE in variables:
+            line = json.dumps({"began": began, "ended": now(), "tests": times})
+            _append_line(Path(variables["PYTHONPATH"].rpartition(":")[2], TIMES_FILE), line)
+        assert not failures, failures
+
+    async def _run_test(self, name, connect, failures):
+        test = {"name": name, "began": now(), "body_began": now()}
+        try:
+            if self.set_up:
+                await self.set_up(connect)
+                await asyncio.sleep(0.01)
+                test["body_began"] = now()
+            await self.tests[name](connect)
+        except (AssertionError, OSError):
+            failures.append(name)
+        return test | {"body_ended": now(), "ended": now(), "has_passed": name not in failures}
+
+
+def _append_line(path, line):
+    with path.open("a") as file:
+        print(line, file=file)

@@ -1,0 +1,106 @@
+"""Who has made a call: a service, an application inside the tests, or a fixture; and whom no test reaches."""
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+from msgspec import structs
+
+from shoal.trial.evidence.timeline import TimedTest, Timeline
+from shoal.trial.evidence.usual import UsualCalls
+from shoal.trial.judge.ids import finding_id, is_accepted
+from shoal.trial.options import TryCommandOptions
+from shoal.trial.plan.experiment import Experiment, Method
+from shoal.trial.result import TESTS
+from shoal.trial.saved import experiments_to_replay
+from tests.shoal.trial.applications import Client, Web, new_name, notes, store
+from tests.shoal.trial.logs import call, run_of
+from tests.shoal.trial.simulated import Service, SimulatedProject, gaps_of, ids_of
+from tests.shoal.trial.suites import Suite, without_calls
+from tests.shoal.trial.test_plan import SAVED
+
+
+def fixtures_among(*calls, tests=()):
+    timeline = Timeline(tests, [(0.5, 99)] if tests else ())
+    usual = UsualCalls([run_of(*calls, timeline=timeline)] * 2)
+    return [site.kind for site in usual.sites if site.is_fixture]
+
+
+def test_beside_a_front_end_the_tests_own_calls_to_its_store_are_fixtures():
+    direct = call(">db", "SET", 1, 2)
+    assert fixtures_among(direct, call(">web", "POST /notes", 3, 6), call("web>db", "RPUSH", 4, 5)) == ["SET"]
+    assert fixtures_among(direct) == []
+
+
+def test_only_the_body_of_a_test_that_calls_no_front_end_is_an_application():
+    tests = (
+        TimedTest("inside", 1, 3, 5, 7, has_passed=True),
+        TimedTest("outside", 10, 10, 20, 20, has_passed=True),
+    )
+    calls = [
+        call(">db", kind, at, at + 0.1) for kind, at in {"A": 0, "B": 2, "C": 4, "D": 6, "E": 11}.items()
+    ]
+    calls += [call(">web", "POST /notes", 13, 16), call("web>db", "RPUSH", 14, 15)]
+    assert fixtures_among(*calls, tests=tests) == ["A", "B", "D", "E"]
+
+
+def application_in_tests(**habits):
+    """Return a project whose published port is that of the store."""
+
+    async def published_store(process, data):
+        return await store(process, data, port=80)
+
+    def client(connect, **habits):
+        db = Client(None, **habits)
+        db._connect = connect
+        return db
+
+    async def set_up(connect):
+        await client(connect, attempts=3, timeout_s=None)("LPUSH", "fixtures", new_name())
+
+    async def add(connect):
+        db = client(connect, **habits)
+        await db("RPUSH", name := new_name(), "a-note")
+        await asyncio.sleep(0.1)
+        assert await db("LLEN", name) == 1
+
+    tests = Suite({"a.py::slow": without_calls, "b.py::add": add}, set_up)
+    return SimulatedProject({"web": Service(published_store)}, tests)
+
+
+@pytest.mark.parametrize(("attempts", "errors"), [(1, 0), (2, 1)])
+def test_an_application_inside_the_tests_is_named_and_its_fixture_is_not(attempts, errors):
+    result = application_in_tests(attempts=attempts).tried()
+    assert ids_of(result) == [finding_id("unsafe-retry", TESTS, "web", "RPUSH")] * errors
+    assert all(one.summary.startswith("the application inside the tests repeats") for one in result.findings)
+    assert not [row.name for row in result.rows if "LPUSH" in row.name]
+    assert "whether the application inside the tests hides a failed write to web" in gaps_of(result)
+
+
+def test_a_service_that_no_test_reaches_is_not_tested():
+    result = notes(Web.service(), others={"admin": Web.service()}).tried("*: kill")
+    effects = {row.service: row.effect for row in result.rows}
+    assert effects == {"admin": "not checked", "db": "fails meanwhile", "web": "fails meanwhile"}
+    assert ("whether admin works" in gaps_of(result), result.verdict.word) == (True, "passed")
+
+
+@pytest.mark.parametrize(
+    ("caller", "place", "old"),
+    [
+        (TESTS, ["background"], "unsafe-retry:web:db:RPUSH"),
+        (TESTS, ["background"], "unsafe-retry:web:db:RPUSH@background"),
+        ("web", ["POST /notes"], "unsafe-retry:web:db:RPUSH@background"),
+    ],
+)
+def test_an_id_from_when_the_tests_counted_as_their_service_is_still_accepted(caller, place, old):
+    exact, options = (
+        finding_id("unsafe-retry", caller, "db", "RPUSH", place),
+        TryCommandOptions(accepted=(old,)),
+    )
+    assert (is_accepted(exact, replace(options, tester="web")), is_accepted(exact, options)) == (True, False)
+
+
+def test_a_finding_that_was_saved_when_the_tests_counted_as_their_service_is_played():
+    (site,) = UsualCalls([run_of(call(">db", "RPUSH", 1, 2))] * 2).sites
+    planned = [Experiment(Method.LOSE_REPLY, ("db",), TESTS, site)]
+    assert experiments_to_replay(structs.replace(SAVED, tests_service="web"), planned) == planned
