@@ -78,7 +78,10 @@ class User:
 
     def result_until(self, last, *words):
         with self.start("try", "--json", "--settle", "3s", "--outage", "4s", *words) as process:
-            next(line for line in process.stderr if f"] {last}: " in line)
+            progress = []
+            while not progress or f"] {last}: " not in progress[-1]:
+                progress.append(process.stderr.readline())
+                assert progress[-1], "".join(progress) + process.stdout.read()
             time.sleep(0.2)
             process.send_signal(signal.SIGTERM)
             result = json.loads(process.communicate(timeout=TIMEOUT_S)[0])

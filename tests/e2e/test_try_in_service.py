@@ -15,11 +15,10 @@ pytestmark = [pytest.mark.long, pytest.mark.alone, pytest.mark.usefixtures("crun
 def test_the_service_is_blamed_for_its_own_calls_and_is_killed(user, address):  # noqa: F811
     (user.folder / "compose.override.yaml").unlink()
     shutil.copytree(Path(__file__).parent / "notes", user.folder, dirs_exist_ok=True)
-    user.folder.chmod(0o755)
     tests = "--in", "web", "--", "python", "-S", "/srv/smoke.py", address
     result = user.result_until("web: kill", "--copies", "1", *tests)
     links = {(link["caller"], link["callee"]): link["ports"] for link in result["graph"]["links"]}
-    assert links == dict.fromkeys([("(tests)", "store"), ("(tests)", "web"), ("web", "store")], [8000])
+    assert links == {("(tests)", "store"): [8000], ("(tests)", "web"): [8000], ("web", "store"): [8000]}
     assert [found["id"] for found in result["findings"]] == ["false-success:web:store:POST-notes@POST-notes"]
     rows = {(row["caller"], row["service"], row["fault"]): row["effect"] for row in result["rows"]}
     assert (rows["", "web", "kill"], "fixtures" in str(rows)) == ("recovers", False)

@@ -49,7 +49,7 @@ class Timeline:
     def phase_at(self, at: float) -> tuple[str, int] | None:
         """Return the name of the test at a time, with 0 for its set-up, 1 for its body, and 2 after that."""
         test = self.test_at(at)
-        return test and (test.name, (at >= test.body_began) + (at > test.body_ended))
+        return (test.name, (at >= test.body_began) + (at > test.body_ended)) if test else None
 
     def test_in_body_at(self, at: float) -> TimedTest | None:
         """Return the test whose body was running at a time."""

@@ -38,6 +38,9 @@ class _Story:
         self.lines.append(line := Line(at=time.monotonic() - self.began, who="scenario", what=text))
         self.emit(line.at, text)
 
+    def on_planned(self, count: int, with_selection: int, expected_s: float) -> None:
+        """Show nothing: a replay ends as soon as it has shown its finding."""
+
     def on_experiment_started(self, name: str) -> None:
         self.show_progress(name)
 

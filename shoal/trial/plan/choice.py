@@ -371,7 +371,7 @@ class _Planner:
         leaves_first = sorted(servers, key=lambda name: (self.is_caller(name), name))
         # The tests say nothing about these, and must not seem to do so in the row of a group.
         apart = self._with_tests | self._baseline.unreached
-        groups = [(name,) for name in leaves_first if name in self._with_tests]
+        groups: list[tuple[str, ...]] = [(name,) for name in leaves_first if name in self._with_tests]
         for names in (set(servers) - apart, set(servers) & apart - self._with_tests):
             groups += independent_groups([name for name in leaves_first if name in names], self._inner)
         self.plan.experiments += [Experiment(method, group) for group in groups]

@@ -24,7 +24,7 @@ class Project:
     has_fixed_names: bool = False
     stops_at_first_failure: bool = True
     runner: str = "script"
-    """With "pytest", Shoal can select tests. With "split", only a test of another file looks at each result."""
+    """With "pytest", Shoal can select tests. With "split", a test of another file looks at each result."""
 
     def tried(self, *patterns, **options):
         parts = dict(self.parts)
