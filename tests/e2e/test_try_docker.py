@@ -24,6 +24,11 @@ services:
     volumes: [".:/app:ro"]
     depends_on: [web]
 """
+DOES_NOT_START = """
+services:
+  job: {image: "alpine:built-in", command: "false"}
+  web: {image: "nginx:built-in", depends_on: {job: {condition: service_completed_successfully}}}
+"""
 
 
 class HerEngine(socketserver.StreamRequestHandler):
@@ -66,7 +71,7 @@ class Project:
 
 @pytest.fixture
 def project(tmp_path):
-    folder = shutil.copytree(Path(__file__).with_name("notes"), tmp_path / "notes")
+    folder = shutil.copytree(Path(__file__).with_name("scripted"), tmp_path / "notes")
     with socketserver.UnixStreamServer(str(tmp_path / "her.sock"), HerEngine) as engine:
         engine.paths = []
         threading.Thread(target=engine.serve_forever).start()
@@ -133,14 +138,7 @@ def test_the_files_profiles_and_variables_of_the_script_define_the_project(proje
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    "default",
-    [
-        "",
-        "services: {web: {image: 'nginx:built-in', command: 'false', restart: 'no', ports: ['80']}, next: {image: 'nginx:built-in', depends_on: {web: {condition: service_completed_successfully}}}}",
-    ],
-    ids=["missing", "broken"],
-)
+@pytest.mark.parametrize("default", ["", DOES_NOT_START], ids=["missing", "broken"])
 def test_a_project_that_only_the_script_knows_is_found(project, default):
     (project.folder / "compose.yaml").rename(project.folder / "ci.yaml")
     if default:
@@ -164,7 +162,11 @@ def test_a_service_that_runs_the_tests_runs_each_time_and_gives_its_exit_code(pr
 @pytest.mark.parametrize(("bug", "expected"), [("", []), ("hides-errors", [("false-success", "web")])])
 def test_tests_that_pass_only_once_get_fresh_data(project, bug, expected):
     (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")
-    script = f"trap 'docker compose down -v' EXIT\ndocker compose up -d\ndocker compose run web {TEST}-once web:8000"
+    script = f"""
+        trap 'docker compose down -v' EXIT
+        docker compose up -d
+        docker compose run web {TEST}-once web:8000
+    """
     result = project.try_script(script, *OF_STORE)
     assert (errors(result), result["stopped"]) == (expected, "")
     assert "undecided" not in [row["effect"] for row in result["rows"]]

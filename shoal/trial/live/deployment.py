@@ -30,6 +30,7 @@ from shoal.trial.live.tests_engine import LiveTestsEngine, engine_for_tests, tak
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.layout import published_ports, services_by_container
 from shoal.trial.result import TESTS
+from shoal.trial.stage.pytest_link import PytestLink, temporary_pytest_link
 from shoal.trial.stage.stage import REAL_FOLDERS, Stage, TestsPlace
 
 
@@ -98,14 +99,17 @@ class Deployment:
                 await run.start_observers_and_traffic(snapshot_every_s=IDLE_PAUSE_S, records_outages=False)
                 stage = Stage(run, calls, self.project, self.options, self.tests_place)
                 stage.renew = services.renew
-                async with self._serving_tests(stage, services):
-                    yield stage
+                with temporary_pytest_link(self.tests_place.root) as stage.pytest:
+                    async with self._serving_tests(stage, services, stage.pytest):
+                        yield stage
             finally:
                 await follower.close()
                 await run.tasks.close()
 
     @asynccontextmanager
-    async def _serving_tests(self, stage: Stage, services: RunningServices) -> AsyncIterator[None]:
+    async def _serving_tests(
+        self, stage: Stage, services: RunningServices, pytest: PytestLink
+    ) -> AsyncIterator[None]:
         """Lead the Docker clients of tests on this machine to the project."""
         if self.declarations is None:
             yield
@@ -115,6 +119,8 @@ class Deployment:
             deployed=services.runner.project,
             declarations=self.declarations,
             add_notes=self.add_notes,
+            variables_for=pytest.container_variables,
+            mounts=pytest.container_mounts,
             take_image=partial(
                 take_local_image, self.cluster, self.add_notes, local_images=self.local_images
             ),

@@ -27,7 +27,7 @@ RUNS_MIN = 2
 WATCHED_S = 3.0
 """Quick tests are repeated for this time, so that the calls of a worker that polls are seen, too."""
 IDLE_S_MAX = 15.0
-"""Idle services are watched for as long as a run takes, up to this time, so that no timer passes for a job."""
+"""Idle services are watched as long as a run takes, up to this time, so that no timer passes for a job."""
 RUN_S_MAX = 600.0
 PAUSE_S, PAUSE_S_MAX = 0.2, 2.0
 """The time between two runs of the tests. It grows while they fail."""
@@ -162,7 +162,7 @@ def _visible_services(stage: Stage, jobs: set[str]) -> set[str]:
 
 async def _repeat_tests(stage: Stage, tests: Tests) -> tuple[list[UserTestsResult], UserTestsResult | None]:
     """Return the usual runs, and the run on used data if the tests pass only on fresh data."""
-    run_tests = partial(stage.run_tests, tests, RUN_S_MAX)
+    run_tests = partial(stage.run_timed_tests, tests, RUN_S_MAX)
     runs, on_used_data = [await run_tests()], None
     if runs[0].problem and await needs_fresh_data(stage, run_tests):
         on_used_data = stage.with_calls(runs[0])

@@ -1,46 +1,42 @@
-"""A store of notes, a front end for it, and their tests. The first argument chooses the part."""
+"""A store of notes, and a front end that reports success even if the store has not taken a note."""
 
-import os
+import socket
 import sys
-import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.request import urlopen
 
 notes = []
 
 
-def store(note):
-    notes.extend([note] if note else [])
-    return b"\n".join(notes)
+class Store(BaseHTTPRequestHandler):
+    def answer(self, note):
+        if note is not None:
+            notes.append(note)
+        return b"ok" if note else b"\n".join(notes[-3:])
 
-
-def web(note):
-    try:
-        return urlopen("http://store:8000/notes", note, timeout=1).read()
-    except OSError:
-        if note and os.environ.get("BUG") == "hides-errors":
-            return b"saved"
-        raise
-
-
-class Handler(BaseHTTPRequestHandler):
-    def do_GET(self):
-        note = self.rfile.read(int(self.headers["Content-Length"])) if self.command == "POST" else None
-        try:
-            status, body = 200, {"store": store, "web": web}[sys.argv[1]](note)
-        except OSError:
-            status, body = 503, b""
-        self.send_response(status)
+    def do_GET(self, note=None):
+        body = self.answer(note)
+        self.send_response(200)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
 
-    do_POST = do_GET  # noqa: N815 - the name is http.server's
+    def do_POST(self):
+        self.do_GET(self.rfile.read(int(self.headers["Content-Length"])))
 
 
-if sys.argv[1] in ("store", "web"):
-    ThreadingHTTPServer(("", 8000), Handler).serve_forever()
-url, written = f"http://{sys.argv[2]}/notes", uuid.uuid4().hex.encode()
-urlopen(url, written, timeout=3).read()
-stored = urlopen(url, timeout=3).read().split()
-assert stored == [written] if sys.argv[1] == "test-once" else written in stored
+class Web(Store):
+    def answer(self, note):
+        try:
+            return urlopen("http://store:8000/notes", note, timeout=1).read()
+        except OSError:
+            if note is None:
+                raise
+            return b"ok"
+
+
+class Server(ThreadingHTTPServer):
+    address_family = socket.AF_INET6
+
+
+Server(("::", 8000), {"store": Store, "web": Web}[sys.argv[1]]).serve_forever()

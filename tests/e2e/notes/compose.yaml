@@ -1,12 +1,4 @@
+x-app: &app {image: python, restart: always, volumes: ["./app.py:/srv/app.py:ro", "./smoke.py:/srv/smoke.py:ro"]}
 services:
-  store: &service
-    image: python:built-in
-    command: python /app/app.py store
-    volumes: [".:/app:ro"]
-    restart: always
-  web:
-    <<: *service
-    command: python /app/app.py web
-    environment: {BUG: "${BUG:-}", GREETING: "${GREETING:-hello}"}
-    depends_on: [store]
-    ports: ["${PORT}:8000"]
+  store: {<<: *app, command: [python, -S, /srv/app.py, store]}
+  web: {<<: *app, command: [python, -S, /srv/app.py, web], depends_on: [store]}
