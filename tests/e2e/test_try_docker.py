@@ -47,6 +47,7 @@ class Project:
 
     def shoal(self, *words):
         variables = {"DOCKER_HOST": f"unix://{self.engine.server_address}", "SHOAL_LOCAL_IMAGES": "false"}
+        variables["HER_ENGINE"] = variables["DOCKER_HOST"]
         done = subprocess.run(
             (sys.executable, "-m", "shoal", *words),
             cwd=self.folder,
@@ -198,6 +199,8 @@ def test_what_would_undo_an_experiment_is_refused_with_its_reason(project):
     script = f"""
         docker compose exec -T web {TEST} localhost:8000
         docker compose restart store 2>&1 | grep 'shoal try refuses to restart store'
+        docker -l info -H "$HER_ENGINE" ps 2>&1 | grep 'shoal try refuses docker -H'
+        DOCKER_HOST=$HER_ENGINE docker ps | grep notes-web-1
         docker swarm leave 2>&1 | grep 'shoal try refuses to serve POST /swarm'
     """
     assert sum("Shoal has refused" in note for note in project.try_script(script)["notes"]) == 2

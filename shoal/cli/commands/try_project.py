@@ -116,6 +116,7 @@ def command(
 
     \b
     shoal try compose.yaml -- pytest tests/    tests on this machine
+    shoal try -- make test                     a script that calls docker compose
     shoal try --in tests -- npm test           tests in a service
     shoal try --in tests                       a service that runs the tests once
     shoal try                                  only health checks and HTTP ports

@@ -1,7 +1,7 @@
 """Writes the commands `docker` and `docker-compose` that come first on the PATH of the tests.
 
-They parse nothing. They undo variables with which a script would leave the project's engine, or would ask it
-for BuildKit, and they lend Shoal's Compose to a user who has none.
+They undo the variables, and refuse the options, with which a script would leave the project's engine. They
+turn BuildKit off, and lend Shoal's Compose to a user who has none.
 """
 
 from __future__ import annotations
@@ -15,6 +15,18 @@ from shoal.cluster.live.compose_binary import PLUGIN
 from shoal.cluster.testbed.compose_files import compose_command
 
 _UNSET = ("DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH")
+_REFUSE_OTHER_ENGINES = """is_value=
+for word; do
+    case $is_value$word in
+    -H*|--host|--host=*|-c*|--context|--context=*)
+        echo "shoal try refuses docker $word, because it leads away from the project: leave it out" >&2
+        exit 125;;
+    --config|-l|--log-level|--tlscacert|--tlscert|--tlskey) is_value=value;;
+    -*|value*) is_value=;;
+    *) break;;
+    esac
+done"""
+"""Reads the options before the docker command's first word."""
 
 
 def variables_for_engine(socket: Path) -> dict[str, str]:
@@ -36,7 +48,7 @@ def write_commands(folder: Path, socket: Path) -> dict[str, str]:
     scripts = {"docker-compose": [run_compose]}
     if docker := shutil.which("docker"):
         lending = [] if compose == PLUGIN else [f'if [ "$1" = compose ]; then shift; {run_compose}; fi']
-        scripts["docker"] = [*lending, f'exec {shlex.quote(docker)} "$@"']
+        scripts["docker"] = [_REFUSE_OTHER_ENGINES, *lending, f'exec {shlex.quote(docker)} "$@"']
     folder.mkdir(mode=0o700, exist_ok=True)
     for name, lines in scripts.items():
         (folder / name).write_text("\n".join([*start, *lines, ""]))
