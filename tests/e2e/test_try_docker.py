@@ -187,6 +187,10 @@ def test_the_tests_can_start_containers_of_their_own(project):
     script = f"""
         {sys.executable} sdk.py
         docker run --network notes_default {load} web:8000
+        docker run --network container:notes-web-1 {load} 127.0.0.1:8000
+        members='{{{{range .Containers}}}}{{{{println .Name}}}}{{{{end}}}}'
+        members=$(docker network inspect -f "$members" notes_default | sort | xargs)
+        test "$members" = "notes-store-1 notes-web-1"
         docker run --network host --ipc host {load} localhost:{project.port}
         printf 'FROM alpine:built-in\\nRUN echo built >/proof' | docker build -t tool -
         test "$(docker run --rm tool cat /proof)" = built
@@ -201,6 +205,8 @@ def test_what_would_undo_an_experiment_is_refused_with_its_reason(project):
         docker compose restart store 2>&1 | grep 'shoal try refuses to restart store'
         docker -l info -H "$HER_ENGINE" ps 2>&1 | grep 'shoal try refuses docker -H'
         DOCKER_HOST=$HER_ENGINE docker ps | grep notes-web-1
+        test "$(docker network ls --filter type=builtin | grep -c notes_default)" = 0
+        docker ps --filter colour=red 2>&1 | grep -i 'invalid filter'
         docker swarm leave 2>&1 | grep 'shoal try refuses to serve POST /swarm'
     """
     assert sum("Shoal has refused" in note for note in project.try_script(script)["notes"]) == 2

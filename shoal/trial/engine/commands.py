@@ -35,6 +35,10 @@ def variables_for_engine(socket: Path) -> dict[str, str]:
         "DOCKER_HOST": f"unix://{socket}",
         "DOCKER_BUILDKIT": "0",
         "COMPOSE_BAKE": "false",
+        "TESTCONTAINERS_RYUK_DISABLED": "true",  # Shoal removes their containers itself
+        # Published ports are at localhost even if Shoal runs in a container, where they would look elsewhere.
+        "TESTCONTAINERS_HOST_OVERRIDE": "localhost",
+        "TESTCONTAINERS_CONNECTION_MODE": "docker_host",
         **dict.fromkeys(os.environ.keys() & _UNSET, ""),
     }
 

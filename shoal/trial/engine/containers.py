@@ -68,8 +68,10 @@ class ContainerRoutes:
         passed = {name: values for name, values in wanted.items() if name not in _FILTERS_OF_HANDLES}
         if "network" in passed:
             passed["network"] = tuple(real_name(state, "networks", name) for name in passed["network"])
-        lists = await self._hosts.get_from_all(request.path, all="1", filters=json.dumps(passed))
-        for real in (entry for listed in lists.values() for entry in listed):
+        lists = await self._hosts.list_on_all(
+            with_query(request, all="1", limit="0", filters=json.dumps(passed))
+        )
+        for real in (entry for listed in lists for entry in listed):
             if not _is_of_shoal(real["Names"][0], real["Labels"]):
                 entries.append(real)
             entries += [

@@ -91,11 +91,9 @@ class EventRoutes:
 
     def _receivers(self, attributes: Mapping[str, str]) -> Iterator[Handle | None]:
         """Yield the handles that show an event, or None if it is shown as it is."""
-        name = attributes.get("name")
+        name = attributes.get("name", "")
         if attributes.get(PROJECT_LABEL) == NAME:
-            yield from (
-                one for one in self._state.run.handles.all if (one.container, one.status) == (name, "running")
-            )
+            yield from self._state.run.handles.running_for(name)
         elif name != CLIENT:
             yield None
 

@@ -88,6 +88,10 @@ class Handles:
         self.all.append(Handle(container=container, host=host, service=service, number=number, name=name))
         return self.all[-1]
 
+    def running_for(self, container: str) -> list[Handle]:
+        """Return the running handles that lead to a container."""
+        return [handle for handle in self.all if (handle.container, handle.status) == (container, "running")]
+
     def find(self, term: str) -> Handle | None:
         """Find a handle by its name, or by the start of its id."""
         term = term.removeprefix("/")

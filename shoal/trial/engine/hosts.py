@@ -28,7 +28,7 @@ from shoal.node.api.http import (
     StreamingResponse,
     json_bytes,
 )
-from shoal.node.errors import Unavailable
+from shoal.node.errors import InvalidParameter, Unavailable
 
 READ_BYTES = 1 << 16
 _OF_ONE_CONNECTION = ("connection", "content-length", "date", "host", "transfer-encoding", "expect")
@@ -106,6 +106,19 @@ class Hosts:
         """Return the JSON at a path, from each host that has it."""
         found = await asyncio.gather(*(self.get(host, path, **query) for host in self.sockets))
         return {host: shown for host, shown in zip(self.sockets, found, strict=True) if shown is not None}
+
+    async def list_on_all(self, request: Request) -> list[Any]:
+        """Return the JSON from each host that is up. Raises InvalidParameter if a host refuses the query."""
+
+        async def ask(host: str) -> Any:
+            with contextlib.suppress(Unavailable):
+                answer = await self.send(host, request)
+                if isinstance(answer, Response) and answer.status >= 400:
+                    raise InvalidParameter(json.loads(answer.body)["message"])
+                return json_of(answer)
+            return None
+
+        return [listed for listed in await asyncio.gather(*map(ask, self.sockets)) if listed is not None]
 
     async def hijack(self, host: str, request: Request) -> Answer:
         """Pass on a request whose connection becomes a two-way stream. Raises Unavailable."""

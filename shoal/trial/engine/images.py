@@ -74,10 +74,8 @@ class ImageRoutes:
     @route("GET", "/images/json")
     async def list_images(self, request: Request) -> Answer:
         """List the images of all hosts."""
-        lists = await self._hosts.get_from_all(request.path, **request.query)
-        return json_response(
-            [*{image["Id"]: image for listed in lists.values() for image in listed}.values()]
-        )
+        lists = await self._hosts.list_on_all(request)
+        return json_response([*{image["Id"]: image for listed in lists for image in listed}.values()])
 
     @route("GET", "/images/get")
     async def save_images(self, request: Request) -> Answer:

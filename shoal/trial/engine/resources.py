@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, Literal, TypeAlias
@@ -11,7 +12,7 @@ from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.api.router import route
 from shoal.node.errors import NotFound
 from shoal.scenario.compose.names import NAME, PROJECT_LABEL, run_name
-from shoal.trial.engine.hosts import json_of, with_body
+from shoal.trial.engine.hosts import json_of, with_body, with_query
 from shoal.trial.engine.state import EngineState
 
 Kind: TypeAlias = Literal["networks", "volumes"]
@@ -81,7 +82,8 @@ class ResourceRoutes:
     async def _list(self, request: Request, kind: Kind) -> list[dict[str, Any]]:
         self._state.project_name_in(request)
         wanted, found = filters.parse(request.query_value("filters")), dict[str, Any]()
-        for listed in (await self._hosts.get_from_all(f"/{kind}")).values():
+        passed = {name: values for name, values in wanted.items() if name not in ("label", "name")}
+        for listed in await self._hosts.list_on_all(with_query(request, filters=json.dumps(passed))):
             for real in listed if kind == "networks" else listed["Volumes"]:
                 if (real.get("Labels") or {}).get(PROJECT_LABEL) != NAME or key_of(
                     self._state, kind, real["Name"]
@@ -92,8 +94,6 @@ class ResourceRoutes:
             for shown in found.values()
             if filters.matches_labels(wanted, shown.get("Labels") or {})
             and filters.matches_pattern(wanted, "name", shown["Name"])
-            and filters.matches_prefix(wanted, "id", shown.get("Id", ""))
-            and filters.matches_exactly(wanted, "driver", shown["Driver"])
         ]
 
     @route("GET", "/networks", "/networks/")
@@ -111,7 +111,20 @@ class ResourceRoutes:
         """Show a network or a volume."""
         kind = _kind_of(request)
         _, real = await self._find(kind, term)
+        if kind == "networks":
+            real["Containers"] = await self._members_of(real["Name"])
         return json_response(self._as_shown(kind, real, term if key_of(self._state, kind, term) else ""))
+
+    async def _members_of(self, network: str) -> dict[str, Any]:
+        """Return the endpoints of the running handles and of the tests' own containers, by container id."""
+        run, members = self._state.run, {}
+        for real in (await self._hosts.get_from_all(f"/networks/{network}")).values():
+            for identity, endpoint in (real.get("Containers") or {}).items():
+                if identity in run.containers:
+                    members[identity] = endpoint
+                for handle in run.handles.running_for(endpoint["Name"]):
+                    members[handle.id] = {**endpoint, "Name": handle.name}
+        return members
 
     @route("POST", "/networks/create", "/volumes/create")
     async def create(self, request: Request) -> Answer:
