@@ -149,9 +149,10 @@ def test_a_project_that_only_the_script_knows_is_found(project, default):
 
 
 @pytest.mark.long
-def test_a_service_that_runs_the_tests_runs_each_time_and_gives_its_exit_code(project):
+@pytest.mark.parametrize("up", ["up --exit-code-from runner", "up -d; exit $(docker wait notes-runner-1)"])
+def test_a_service_that_runs_the_tests_runs_each_time_and_gives_its_exit_code(project, up):
     (project.folder / "compose.override.yaml").write_text(RUNNER.replace("TEST", "test"))
-    script = "export BUG=hides-errors\ndocker compose up --exit-code-from runner"
+    script = f"export BUG=hides-errors\ndocker compose {up}"
     result = project.try_script(script, *OF_STORE)
     assert (errors(result), sorted(result["graph"]["services"])) == (
         [("false-success", "web")],

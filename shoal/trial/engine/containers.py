@@ -100,20 +100,22 @@ class ContainerRoutes:
             except Unsupported as error:
                 raise state.refusal(f"create {service}", str(error)) from None
             state.learn_project_name(labels[PROJECT_LABEL])
+            if replica and state.settings.declarations.wanted:
+                return self._pretend_to_create(request.query_value("name"), labels)
             if is_service and replica:
                 return self._create_handle(request.query_value("name"), service, replica, labels)
         self._require_right_project()
         return await self._creator.create(request)
 
+    def _pretend_to_create(self, name: str, labels: Mapping[str, str]) -> Answer:
+        """Let Compose go on to its other services, so that one new start of the project is enough."""
+        identity = new_id()
+        shown = {"Id": identity, "Name": f"/{name}", "Config": {"Labels": labels}}
+        self._state.run.awaited[identity] = {**shown, "State": {}, "NetworkSettings": {}}
+        return json_response({"Id": identity, "Warnings": []}, 201)
+
     def _create_handle(self, name: str, service: str, replica: int, labels: Mapping[str, str]) -> Answer:
-        handles = self._state.run.handles
-        if not handles.has_replica(service, replica):
-            # Compose goes on to its other services, so that one new start of the project is enough.
-            identity = new_id()
-            shown = {"Id": identity, "Name": f"/{name}", "Config": {"Labels": labels}}
-            self._state.run.awaited[identity] = {**shown, "State": {}, "NetworkSettings": {}}
-            return json_response({"Id": identity, "Warnings": []}, 201)
-        handle = handles.add(service, replica, name)
+        handle = self._state.run.handles.add(service, replica, name)
         handle.labels, handle.status = labels, "created"
         self._events.emit(handle, "create")
         return json_response({"Id": handle.id, "Warnings": []}, 201)
@@ -194,6 +196,8 @@ class ContainerRoutes:
     @route("POST", "/containers/{id}/rename")
     async def rename_container(self, request: Request, term: str) -> Answer:
         """Rename a container of the tests, or a handle."""
+        if term in self._state.run.awaited:
+            return Response(204)
         handle, host, request = await self._locate(request, term)
         if handle is None:
             return await self._hosts.send(host, request)

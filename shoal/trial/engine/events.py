@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import json
 import time
-from collections.abc import AsyncGenerator, Awaitable, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Iterator, Mapping
 
 from shoal.node.api import filters
 from shoal.node.api.docker_json.system import render_event
@@ -57,10 +57,9 @@ class EventRoutes:
                     return answer
                 assert isinstance(answer, StreamingResponse)
                 opened.callback(answer.close)
-                sources.append(self._read_events(answer.pieces, queue))
-        reading = asyncio.ensure_future(_run_all(sources))
-        reading.add_done_callback(lambda _: queue.put_nowait(None))
-        opened.callback(reading.cancel)
+                sources.append(asyncio.create_task(self._read_events(answer.pieces, queue)))
+                opened.callback(sources[-1].cancel)
+        asyncio.gather(*sources, return_exceptions=True).add_done_callback(lambda _: queue.put_nowait(None))
 
         async def pieces() -> AsyncGenerator[bytes, None]:
             while queue.qsize() < BACKLOG_MAX and (entry := await queue.get()) is not None:
@@ -103,7 +102,3 @@ def _of_handle(event: EngineEvent, handle: Handle, project: str) -> EngineEvent:
     return EngineEvent(
         kind=event.kind, action=event.action, actor=handle.id, attributes=attributes, time_ns=event.time_ns
     )
-
-
-async def _run_all(sources: Sequence[Awaitable[None]]) -> None:
-    await asyncio.gather(*sources)

@@ -76,10 +76,6 @@ class Handles:
         for service, number in self._replicas:
             self.add(service, number, container_name(project.model, service, number))
 
-    def has_replica(self, service: str, number: int) -> bool:
-        """Return whether the project runs this replica of a service."""
-        return (service, number) in self._replicas
-
     def add(self, service: str, number: int, name: str) -> Handle:
         """Add a handle for a replica. Raises Conflict."""
         if len(self.all) >= HANDLES_MAX:

@@ -70,7 +70,8 @@ def discover_project(
             take_image=partial(take_local_image, cluster, lambda *_: None, local_images=local_images),
         )
         run_until_interrupt(_run_tests(cluster, engine_settings, options))
-    return engine_settings.declarations.wanted
+    found = engine_settings.declarations.latest
+    return found if found.model["services"] else None
 
 
 async def _run_tests(cluster: str, settings: EngineSettings, options: TryCommandOptions) -> None:

@@ -353,7 +353,8 @@ class ComposeProjectRunner:
                 process.terminate()
                 await process.wait()
         text = without_terminal_codes(output.decode(errors="replace"))
-        for warning in parse_compose_warnings(text):
+        # The output of a build holds the warnings of its own programs, such as pip.
+        for warning in parse_compose_warnings(text) if arguments[0] != "build" else ():
             self._warn(warning)
         if process.returncode:
             _log_output_tail(text, self._log)
