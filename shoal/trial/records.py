@@ -11,6 +11,7 @@ from shoal.judge.verdict import Line
 from shoal.scenario.automatic.comeback import ComebackCheck
 from shoal.trial.evidence.breakage import Symptoms
 from shoal.trial.evidence.expected_writes import Faults
+from shoal.trial.evidence.hidden_errors import ErrorHidden
 from shoal.trial.evidence.jobs import Mark
 from shoal.trial.evidence.lost_writes import Aftermath
 from shoal.trial.evidence.retries import Retry
@@ -330,6 +331,7 @@ Observation: TypeAlias = (
     | Repetition
     | CallsFailed
     | WriteFailed
+    | ErrorHidden
     | ReplyCut
     | Waited
     | ReplyMixedUp

@@ -155,6 +155,7 @@ def _sites_of_run(
     requests_with_write: set[Call] = set()
     sites: dict[_Place, CallSite] = {}
     polls: Counter[str] = Counter()
+    own, sizes = set(run.requests) - set(fixtures), defaultdict[object, list[int]](list)
     jobs: dict[_Place, int] = {}
     for call, (site, request) in described.items():
         link, kind, number, turn = site.link, site.kind, 0, 0
@@ -166,6 +167,8 @@ def _sites_of_run(
             number = min(places[scope], PLACES_MAX if kind else UNREAD_TURNS)
             if number == places[scope]:
                 turn = min(loop_turns.get(call, 0), LOOP_TURNS - 1)
+            if kind and call in own and not loop_turns.get(call):
+                number = _place_in_tests(call, sizes[scope])
         place = _Place(link, kind, site.parent, site.is_one_way, call in fixtures, number, turn)
         polls[link.caller] += site.is_blocking
         if (link, kind) in regular and place not in sites:
@@ -182,6 +185,17 @@ def _sites_of_run(
         if request is not None and call.is_write and call.traits.tells_writes:
             requests_with_write.add(request)
     return sites, jobs
+
+
+def _place_in_tests(write: Call, sizes: list[int]) -> int:
+    """Return the number of a place inside the tests. A new place adds its size to ``sizes``.
+
+    No request tells those places apart. So after the first writes of a kind, a new size counts as new code.
+    """
+    if len(sizes) >= PLACES_MAX and has_size_like(write, sizes):
+        return PLACES_MAX
+    sizes.append(write.request_size)
+    return len(sizes)
 
 
 def _turns_of_loops(described: Mapping[Call, tuple[CallSite, Call | None]]) -> dict[Call, int]:

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from shoal.scenario.schema.saved_finding import ANY_FAILURE
 from shoal.trial import records
+from shoal.trial.evidence.hidden_errors import ErrorHidden
 from shoal.trial.evidence.runs import UserTestsResult, describe_failure
 from shoal.trial.findings import NotTested, TryFinding
 from shoal.trial.judge import breakage, connections, jobs, programs, repetitions, writes
@@ -78,14 +79,18 @@ def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclu
             yield NotTested(what, "they run there", kind=ANY_FAILURE)
         case records.KnownCause():
             yield from breakage.judge_known_cause(seen, case)
-        case records.Leftovers() | records.FailedWithoutFault() | records.UnclearExit() | records.SecondTry():
-            pass  # the last rule judges them
+        case (
+            records.Leftovers()
+            | records.FailedWithoutFault()
+            | records.UnclearExit()
+            | records.SecondTry()
+            | records.FollowUps()
+        ):
+            pass  # the last rule judges them, or the breakage that has led to them
         case records.JobAbandoned():
             yield question_of_abandoned_job(seen, case)
         case records.Breakage():
             yield from breakage.judge_breakage(seen, case)
-        case records.FollowUps():
-            pass  # judged with the breakage that has led to them
         case records.ProgramsSeen():
             yield from programs.judge_programs(seen, case)
         case records.ReplyLost():
@@ -94,6 +99,8 @@ def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclu
             yield from writes.judge_failed_calls(seen, case)
         case records.WriteFailed():
             yield from writes.judge_failed_write(seen, case)
+        case ErrorHidden():
+            yield writes.judge_hidden_error(seen, case)
         case records.Repetition():
             yield from repetitions.judge_repetition(seen, case)
         case records.JobInterrupted():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from shoal.trial.evidence.hidden_errors import ErrorHidden, has_ignored_error
 from shoal.trial.evidence.lost_writes import Aftermath, doubt_about_success, request_reported_as_done
 from shoal.trial.evidence.retries import count_attempts, fails_without_retry, find_retry, is_retry_storm
 from shoal.trial.evidence.runs import describe_failure
@@ -113,6 +114,30 @@ def _judge_false_success(seen: WriteFailed, case: Case) -> Conclusion:
         control_calls=case.shown_calls(control),
     )
     return Confirmed(finding, second.run, doubt=second.run.doubt)
+
+
+def judge_hidden_error(seen: ErrorHidden, case: Case) -> Conclusion:
+    """Report an application inside the tests that ignores the error of a write which the tests need."""
+    site, run = case.site, seen.lost_request.run
+    caller, callee = site.link
+    if not (run.problem and has_ignored_error(seen.lost_reply, site, case.usual)):
+        return Undecided(f"the tests missed a lost {site.kind} once, but not again", may_repeat=True)
+    finding = new_finding(
+        "false-success",
+        caller,
+        f"{caller} goes on as if its {site.kind} to {callee} had succeeded when it is lost. "
+        f"Then {describe_failure(run)}.",
+        callee,
+        site.kind,
+        place=place_of(site),
+        evidence=(
+            "Control: in 2 of 2 tries, the tests passed when only the reply was lost, with the same error.",
+            "Shoal does not see its answers. If it does report that error, the test ignores the answer.",
+        ),
+        calls=case.shown_calls(run),
+        control_calls=case.shown_calls(seen.lost_reply.run),
+    )
+    return Confirmed(finding, run, doubt=run.doubt)
 
 
 def _judge_half_done(aftermath: Aftermath, case: Case) -> Conclusion:

@@ -179,8 +179,8 @@ class _Planner:
         self._add_reads_and_holds(link, sites)
         is_inside = link.caller in self._testers and link.callee in self._baseline.stores_of_tests
         if is_inside and any(site.is_write for site in sites):
-            what = f"whether the application inside the tests hides a failed write to {link.callee}"
-            self._leave_out(what, "Shoal does not see its answers to the tests")
+            what = f"what the application inside the tests leaves half done in {link.callee}"
+            self._leave_out(what, "Shoal does not see its requests")
         if link.caller == TESTS:
             if link.callee in self._baseline.stores_of_tests:
                 what = f"the timeout of {TESTS} for connecting to {link.callee}"

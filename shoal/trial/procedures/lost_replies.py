@@ -14,6 +14,7 @@ from shoal.trial.evidence.retries import fails_without_retry, retry_with_claim
 from shoal.trial.evidence.runs import FaultedRun
 from shoal.trial.judge.repetitions import kind_of_repetition, place_of_repetition
 from shoal.trial.procedures.exits import services_that_exited
+from shoal.trial.procedures.hidden_errors import examine_hidden_error, may_hide_error
 from shoal.trial.procedures.leftovers import interrupt_tests_harmlessly, is_known_leftover
 from shoal.trial.procedures.recovery import SIMPLER_FACTOR, leave_wrong_data, recover, recover_from_call_fault
 from shoal.trial.procedures.trial import HANG_S, Trial, confirming
@@ -31,7 +32,10 @@ async def lose_reply(trial: Trial) -> None:
     is_repeated = len(last_attempts(first.run, trial.usual)) < len(first.run.requests)
     if fails_without_retry(first, trial.site, trial.usual) and not is_repeated:
         trial.shared.reports_errors.add(trial.site)
-    await examine_retry(trial, first, step, LoseRequestStep(times=1, **scope))
+    if may_hide_error(trial, first):
+        await examine_hidden_error(trial)
+    else:
+        await examine_retry(trial, first, step, LoseRequestStep(times=1, **scope))
 
 
 async def examine_retry(

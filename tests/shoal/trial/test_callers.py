@@ -1,6 +1,7 @@
 """Who has made a call: a service, an application inside the tests, or a fixture; and whom no test reaches."""
 
 import asyncio
+from contextlib import suppress
 from dataclasses import replace
 
 import pytest
@@ -44,7 +45,11 @@ def test_only_the_body_of_a_test_that_calls_no_front_end_is_an_application():
     assert fixtures_among(*calls, tests=tests) == ["A", "B", "D", "E"]
 
 
-def application_in_tests(**habits):
+async def push(db, name):
+    await db("RPUSH", name, "a-note")
+
+
+def application_in_tests(write=push, **habits):
     """Return a project whose published port is that of the store."""
 
     async def published_store(process, data):
@@ -60,7 +65,7 @@ def application_in_tests(**habits):
 
     async def add(connect):
         db = client(connect, **habits)
-        await db("RPUSH", name := new_name(), "a-note")
+        await write(db, name := new_name())
         await asyncio.sleep(0.1)
         assert await db("LLEN", name) == 1
 
@@ -74,7 +79,40 @@ def test_an_application_inside_the_tests_is_named_and_its_fixture_is_not(attempt
     assert ids_of(result) == [finding_id("unsafe-retry", TESTS, "web", "RPUSH")] * errors
     assert all(one.summary.startswith("the application inside the tests repeats") for one in result.findings)
     assert not [row.name for row in result.rows if "LPUSH" in row.name]
-    assert "whether the application inside the tests hides a failed write to web" in gaps_of(result)
+    assert "what the application inside the tests leaves half done in web" in gaps_of(result)
+
+
+async def swallow(db, name):
+    with suppress(OSError):
+        await push(db, name)
+
+
+async def look_up(db, name):
+    try:
+        await push(db, name)
+    except OSError:
+        if not await db("LLEN", name):
+            raise
+
+
+async def count_visit(db, name):
+    await swallow(db, "visits")
+    await push(db, name)
+
+
+@pytest.mark.parametrize("copies", [1, 3])
+@pytest.mark.parametrize(("write", "errors"), [(swallow, 1), (look_up, 0), (count_visit, 0)])
+def test_an_application_inside_the_tests_must_not_hide_a_write_that_they_need(write, errors, copies):
+    result = application_in_tests(write).tried(copies=copies)
+    assert ids_of(result) == [finding_id("false-success", TESTS, "web", "RPUSH")] * errors
+
+
+def test_inside_the_tests_a_further_write_of_a_new_size_is_another_place():
+    sizes = 20, 20, 20, 20, 90, 90, 20
+    calls = [
+        call(">db", "SET", at, at + 0.1, request_size=size, key_digest=at) for at, size in enumerate(sizes)
+    ]
+    assert [site.skip for site in UsualCalls([run_of(*calls)] * 2).sites] == [0, 1, 2, 4]
 
 
 def test_a_service_that_no_test_reaches_is_not_tested():
