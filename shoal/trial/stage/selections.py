@@ -23,7 +23,8 @@ class Selections:
 
     def __init__(self, baseline: FaultFreeBaseline, options: TryCommandOptions) -> None:
         self._baseline, self._whole = baseline, baseline.usual.runs[-1]
-        self._is_allowed = not options.all_tests and options.replayed is None
+        # Fresh data for each run would wipe out a fault's harm before the whole command could see it.
+        self._is_allowed = not (options.all_tests or options.replayed or baseline.run_on_used_data)
         self.runs: dict[tuple[str, ...], UserTestsResult] = {}
         """The run without a fault of each selection that has been tried."""
         self.needing_all_tests: set[Experiment] = set()
