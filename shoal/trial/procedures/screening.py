@@ -8,6 +8,7 @@ the whole command must pass before anything is restarted, and before the experim
 from __future__ import annotations
 
 from shoal.trial.evidence.answers import has_met_error
+from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.selection import Selection, is_worth_selecting, select_for
 from shoal.trial.judge.experiment import judge_experiment
 from shoal.trial.plan.experiment import Experiment
@@ -60,20 +61,25 @@ class Screening:
         return trial
 
     async def _find_selection(self, experiment: Experiment) -> Selection | None:
-        copy, usual, runs = self._copy, self._shared.baseline.usual, self._selections.runs
+        usual, runs = self._shared.baseline.usual, self._selections.runs
         for tests in self._selections.candidates(experiment):
-            if self._since is None:
-                await copy.make_ready()
-                self._since = copy.stage.now()
             if tests not in runs:
-                runs[tests] = await copy.run_tests(only=tests)
-            run = runs[tests]
-            if not (run.problem or is_worth_selecting(run.ended - run.began, usual.runs[-1])):
+                await self._begin_selections()
+                runs[tests] = await self._run_twice_on_error(tests)
+            if (run := runs[tests]).problem:
+                continue
+            if not is_worth_selecting(run.ended - run.began, usual.runs[-1]):
                 break
             assert experiment.site is not None
-            if not run.problem and (selection := select_for(experiment.site, usual, run)):
+            if selection := select_for(experiment.site, usual, run):
+                await self._begin_selections()
                 return selection
         return None
+
+    async def _begin_selections(self) -> None:
+        if self._since is None:
+            await self._copy.make_ready()
+            self._since = self._copy.stage.now()
 
     async def _start_again(self, first: Trial) -> Trial:
         """Return a trial with all tests. It keeps the exits that were seen, which rest on no test."""
@@ -95,7 +101,7 @@ class Screening:
         """
         if self._since is None:
             return
-        if self._copy.condition != "spoiled" and await self._passes():
+        if self._copy.condition != "spoiled" and not (await self._run_twice_on_error()).problem:
             self._unchecked.clear()
         else:
             self._copy.condition = "spoiled"
@@ -110,14 +116,14 @@ class Screening:
                 )
         self.give_up()
 
-    async def _passes(self) -> bool:
+    async def _run_twice_on_error(self, only: tuple[str, ...] = ()) -> UserTestsResult:
         """Allow one run with errors, as from a pool's last broken connection, or behind a held reply."""
         copy = self._copy
-        run = await copy.run_tests()
+        run = await copy.run_tests(only=only)
         if run.problem and has_met_error(run, self._shared.baseline.usual):
             await copy.finish_waits()
-            run = await copy.run_tests()
-        return not run.problem
+            run = await copy.run_tests(only=only)
+        return run
 
     def give_up(self) -> None:
         """Take back the rows that the whole command has not confirmed."""
