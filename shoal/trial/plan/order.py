@@ -6,13 +6,7 @@ from collections.abc import Collection, Iterable
 
 from shoal.trial.plan.experiment import Experiment, Method
 
-_FAILED_CALLS = (
-    Method.ANSWER_503,
-    Method.LOSE_REQUEST,
-    Method.LOSE_ONCE,
-    Method.LOSE_SILENTLY,
-    Method.CUT_REPLY,
-)
+_FAILED_CALLS = (Method.ANSWER_503, Method.LOSE_REQUEST, Method.LOSE_ONCE, Method.LOSE_SILENTLY)
 
 
 def in_order(
@@ -49,4 +43,6 @@ def _may_show_wrong_data(experiment: Experiment, testers: Collection[str]) -> bo
     if experiment.method is Method.LOSE_REPLY:
         # Inside the tests, no request tells the places of a kind apart, so they are often the same code.
         return site.number == 1 or experiment.caller not in testers
-    return experiment.method in _FAILED_CALLS and bool(site.parent) and (site.is_write or site.serves_write)
+    if experiment.method is Method.CUT_REPLY:
+        return site.serves_write
+    return experiment.method in _FAILED_CALLS and site.is_write and bool(site.parent)

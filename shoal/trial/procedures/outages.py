@@ -20,7 +20,7 @@ from shoal.trial.procedures.background import find_abandoned_jobs, learn_periods
 from shoal.trial.procedures.exits import restart_stopped_programs, services_that_exited
 from shoal.trial.procedures.recovery import recover
 from shoal.trial.procedures.timeouts import drop_new_connections
-from shoal.trial.procedures.trial import HANG_S, RUNS_MAX, UNTOUCHED, Trial, in_background
+from shoal.trial.procedures.trial import HANG_S, RUNS_MAX, UNTOUCHED, NotMade, Trial, in_background
 from shoal.trial.records import Breakage, TestsAway
 from shoal.trial.result import TESTS
 from shoal.trial.stage.stage import POLL_S, UNTIL_HEALED, Inconclusive
@@ -154,6 +154,8 @@ async def start_without_callees(trial: Trial) -> None:
     """Restart the callers of servers that are away, as after a reboot, which ignores `depends_on`."""
     copy, stage = trial.copy, trial.stage
     links, delays = _links_to_targets(trial), trial.baseline.connects_after_s
+    if not links:  # its callers have turned out to be jobs
+        raise NotMade
     trial.restarted |= {link.caller for link in links}
     servers, callers = (
         copy.containers_of(names) for names in (trial.experiment.services, sorted(trial.restarted))

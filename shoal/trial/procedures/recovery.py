@@ -91,13 +91,16 @@ async def recover(trial: Trial, first: UserTestsResult | None = None) -> bool:
 
 async def _recover_at_once(trial: Trial) -> None:
     """Raise NeedsAllTests unless the selected tests pass in their first run, and no program has ended."""
+    # An application inside the tests has ended with them. Its data is left to the whole command.
+    has_outlived_tests = trial.site.link.caller not in trial.baseline.testers
     if (
-        (await trial.run_tests()).problem
+        (has_outlived_tests and (await trial.run_tests()).problem)
         or await services_that_exited(trial)
         or await watch_programs(trial, 0.0)
     ):
         raise NeedsAllTests
-    trial.note(Recovery(0.0, is_seen_late=False))
+    if has_outlived_tests:
+        trial.note(Recovery(0.0, is_seen_late=False))
 
 
 def _is_better_left_to_first_copy(trial: Trial, last: UserTestsResult) -> bool:

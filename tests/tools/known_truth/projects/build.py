@@ -9,7 +9,7 @@ from tests.shoal.trial import applications as app
 from tests.shoal.trial.simulated import Service, SimulatedProject, now
 from tests.shoal.trial.suites import Suite, without_calls
 from tests.tools.known_truth.projects import stores
-from tests.tools.known_truth.projects.model import OUTAGE_S, SETTLE_S, Handler, steps_of
+from tests.tools.known_truth.projects.model import OUTAGE_S, SETTLE_S, WAIT_S, Handler, Lock, steps_of
 
 ROUTES = {"notes": "POST", "payments": "PUT", "job": "PATCH", "lock": "POST"}
 """The method of the request that reaches each part. A project has either notes or a lock."""
@@ -38,7 +38,10 @@ class Project:
         if "batch" in parts:
             services["report"] = Service(partial(_report, parts["batch"]), "no")
         services["web"] = Service(lambda process, volume: _Web(self, process, volume).run())
-        project = SimulatedProject(services, self._test_all if self.runner == "script" else self._suite())
+        # A slow suite would outlast a batch program, and the lock that expires just too late.
+        needs_quick_tests = "batch" in parts or parts.get("lock") == Lock(int(WAIT_S) + 4)
+        is_script = self.runner == "script" or needs_quick_tests
+        project = SimulatedProject(services, self._test_all if is_script else self._suite())
         return project.tried(*patterns, settle_s=SETTLE_S, outage_s=OUTAGE_S, **options)
 
     async def handle(self, handler, process, name):

@@ -84,10 +84,7 @@ def _draw_project(chance, places):
         polls=chance.random() < 0.6,
         has_fixed_names=not has_job and chance.random() < 0.25,  # a late job would write into the next run
         stops_at_first_failure=chance.random() < 0.5,
-        # The slow test of a suite would make a batch program end before the first fault.
-        runner=chance.choices(["script", "pytest", "split"], [2, 1, 1])[0]
-        if "batch" not in places
-        else "script",
+        runner=chance.choices(["script", "pytest", "split"], [2, 1, 1])[0],
     )
 
 
