@@ -133,7 +133,10 @@ def test_a_call_from_this_machine_is_followed_through_the_hosts_nat(page: Page, 
         "curl -s --noproxy '*' --retry 5 --retry-all-errors 127.0.0.1:$(docker port shop | sed -n '1s/.*://p')"
     )
     page.get_by_role("button", name=re.compile(r"your machine → shop, TCP \d+ ✓ answered")).click()
-    expect(page.get_by_role("region", name="Path")).to_contain_text("DNAT rule of port")
+    expect(page.get_by_role("region", name="Path")).to_contain_text("sent by gateway")
+    for _ in range(2):  # to the host, and then out of its bridge
+        button(page, "Next step").click()
+    expect(page.get_by_role("region", name="Path")).to_contain_text("DNAT rule")
     button(page, "Close").click()
     expect(page.get_by_role("banner")).to_contain_text("live")
     sh("docker rm -f shop")
