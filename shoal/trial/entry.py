@@ -81,9 +81,7 @@ class ProjectTrial:
         check_options(given, options)
         output = ComposeProgressLogger(progress.show_progress)
         named = find_compose_files(given) if given else ()
-        definition = find_project(
-            lambda: named or find_compose_files(), options, settings, output, local_images=local_images
-        )
+        definition = find_project(named, options, settings, output, local_images=local_images)
         files = definition.files
         scenario, project = place_project(definition.model, files, options, settings)
         paths = locate_project(files).compose_files

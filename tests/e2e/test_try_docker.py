@@ -139,7 +139,11 @@ def test_the_files_profiles_and_variables_of_the_script_define_the_project(proje
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("default", ["", DOES_NOT_START], ids=["missing", "broken"])
+@pytest.mark.parametrize(
+    "default",
+    ["", "services: {web: {ports: ['${UNSET}:']}}", DOES_NOT_START],
+    ids=["missing", "invalid", "broken"],
+)
 def test_a_project_that_only_the_script_knows_is_found(project, default):
     (project.folder / "compose.yaml").rename(project.folder / "ci.yaml")
     if default:

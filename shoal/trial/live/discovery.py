@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, InvalidComposeProject, read_model
-from shoal.cluster.testbed.compose_files import compose_command
+from shoal.cluster.testbed.compose_files import compose_command, find_compose_files
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.temporary import temporary_cluster
 from shoal.scenario.compose.names import NAME
@@ -28,21 +28,22 @@ FIRST_CALL_S = 20.0
 
 
 def find_project(
-    find_files: Callable[[], tuple[Path, ...]],
+    named: tuple[Path, ...],
     options: TryCommandOptions,
     settings: Mapping[str, str],
     output: ComposeProgressLogger,
     *,
     local_images: bool,
 ) -> Definition:
-    """Read the project, or else learn it from the tests. Raises Unsupported and ClusterError."""
+    """Read the project in the ``named`` files or in the usual ones, or else learn it from the tests.
+
+    Raises Unsupported and ClusterError.
+    """
     try:
-        files = find_files()
+        files = named or find_compose_files()
         return Definition(read_model(files, output.warn_once), files)
-    except InvalidComposeProject:
-        raise
-    except Unsupported as error:  # the tests may name the file, or set the variable that it needs
-        if not options.has_local_tests:
+    except Unsupported as error:  # the tests may use other files, or set the variables that these need
+        if not options.has_local_tests or (named and isinstance(error, InvalidComposeProject)):
             raise
         compose_command()  # without it, the tests can start nothing either
         output.log(f"Shoal cannot read the project by itself: {error}")

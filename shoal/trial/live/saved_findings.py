@@ -69,7 +69,7 @@ def play_finding(  # noqa: PLR0913 - those of play()
     output, story = ComposeProgressLogger(log), _Story(emit)
     options, base = options_of_scenario(scenario, finding), replace(scenario, timeline=(), finding=None)
     files = scenario.compose_files
-    definition = find_project(lambda: files, options, scenario.settings, output, local_images=local_images)
+    definition = find_project(files, options, scenario.settings, output, local_images=local_images)
     project = DeployableComposeProject.from_compose_model(definition.model, base)
     for service in (finding.tests_service, *finding.service.split(", ")):
         is_known = service in ("", TESTS, *project.services_in_dependency_order)
