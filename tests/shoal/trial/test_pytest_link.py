@@ -11,8 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from shoal.trial.live.views import Views
 from shoal.trial.stage import inside_pytest, pytest_link
 from shoal.trial.stage.pytest_link import parse_timeline, temporary_pytest_link
+from shoal.trial.stage.stage import REAL_FOLDERS
 
 TESTS = """
 import os, time, pytest
@@ -40,11 +42,13 @@ def run(tmp_path, monkeypatch):
     (tmp_path / "test_b.py").write_text("def test_three(): pass")
     monkeypatch.delenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", raising=False)
 
-    def run_line(line, *only):
-        with temporary_pytest_link() as link:
+    def run_line(line, *only, place=REAL_FOLDERS):
+        with temporary_pytest_link(place.root) as link:
             asyncio.run(link.begin_run(None, (), only))
             variables, began = asyncio.run(link.variables_of_command(None, "")), time.monotonic()
-            subprocess.run(["sh", "-ec", line], cwd=tmp_path, env=os.environ | variables, check=True)
+            subprocess.run(
+                [*place.prefix, "sh", "-ec", line], cwd=tmp_path, env=os.environ | variables, check=True
+            )
             return asyncio.run(link.end_run(None, (), began))
 
     return run_line
@@ -94,3 +98,12 @@ def test_the_plugin_suits_an_old_python_and_has_the_names_of_the_link():
         pytest_link.VARIABLE,
         pytest_link.TIMES_FILE,
     )
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("crun")
+def test_the_plugin_works_in_the_view_of_a_further_copy(run, tmp_path, tmp_path_factory):
+    views, clusters = Views(tmp_path, tmp_path), tmp_path_factory.mktemp("clusters")
+    views.take_snapshot(clusters / "first")
+    with views.open_view(clusters / "second", []) as (place, _):
+        assert [test.name for test in run(PYTEST, ONE, place=place).tests] == [ONE]
