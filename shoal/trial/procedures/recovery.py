@@ -93,6 +93,8 @@ async def _recover_at_once(trial: Trial) -> None:
     """Raise NeedsAllTests unless the selected tests pass in their first run, and no program has ended."""
     # An application inside the tests has ended with them. Its data is left to the whole command.
     has_outlived_tests = trial.site.link.caller not in trial.baseline.testers
+    if not has_outlived_tests and _may_have_failed_on_leftovers(trial):
+        raise NeedsAllTests
     if (
         (has_outlived_tests and (await trial.run_tests()).problem)
         or await services_that_exited(trial)
@@ -101,6 +103,19 @@ async def _recover_at_once(trial: Trial) -> None:
         raise NeedsAllTests
     if has_outlived_tests:
         trial.note(Recovery(0.0, is_seen_late=False))
+
+
+def _may_have_failed_on_leftovers(trial: Trial) -> bool:
+    """Return whether a test has gone on reading after its broken write, on the data of a failed run."""
+    if trial.faulted is None:
+        return False
+    run, _, hit = trial.faulted
+    telling = (other for other in trial.stage.runs if other.problem or other.only in ((), run.only))
+    earlier = [other for other in telling if other.began < run.began]
+    if not (hit.may_write and earlier and earlier[-1].problem):
+        return False
+    reads = (call for call in run.requests if call.began > hit.began and not (call.is_write or call.fault))
+    return run.timeline.phase_at(hit.began) in {run.timeline.phase_at(read.began) for read in reads}
 
 
 def _is_better_left_to_first_copy(trial: Trial, last: UserTestsResult) -> bool:

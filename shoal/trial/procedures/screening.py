@@ -10,6 +10,7 @@ from __future__ import annotations
 from shoal.trial.evidence.answers import has_met_error
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.selection import Selection, is_worth_selecting, select_for
+from shoal.trial.judge.conclusions import Judgement, OpenQuestion
 from shoal.trial.judge.experiment import judge_experiment
 from shoal.trial.plan.experiment import Experiment
 from shoal.trial.procedures.exits import services_that_exited, watch_programs
@@ -30,6 +31,8 @@ class Screening:
         self._copy, self._shared, self._selections = copy, copy.shared, copy.shared.selections
         self._unchecked: list[Experiment] = []
         """The experiments that have a row, although the whole command has not passed since."""
+        self._harm: dict[Experiment, list[OpenQuestion]] = {}
+        """What a selection has shown, while its experiment is made with all tests."""
         self._since: float | None = None
         """When the first selection ran that the whole command has not followed yet."""
 
@@ -86,6 +89,8 @@ class Screening:
         """Return a trial with all tests. It keeps the exits that were seen, which rest on no test."""
         copy, trial = self._copy, Trial(self._copy, ExperimentRecord(first.experiment))
         self._selections.needing_all_tests.add(first.experiment)
+        first.update_periods()
+        harm = judge_experiment(first.case).questions
         async with recording_failure(trial):
             if has_exited := await services_that_exited(first):
                 await watch_programs(first, 0.0)
@@ -93,7 +98,15 @@ class Screening:
             await self.check(has_suspect=True)
             if has_exited:
                 copy.condition = "spoiled"
+        if copy.condition == "works" and not copy.stage.has_view:
+            self._harm[trial.experiment] = harm
         return trial
+
+    def keep_unrepeated_harm(self, trial: Trial) -> None:
+        """Record the harm that a selection has shown, if all tests have then passed under that fault."""
+        harm = self._harm.pop(trial.experiment, None)
+        if harm and not any(run.problem for run in trial.record.runs):
+            self._shared.recorder.add_harm(Judgement(row=trial.experiment.blank_result_row, questions=harm))
 
     async def check(self, *, has_suspect: bool = False) -> None:
         """Run the whole command if selections have run. If it fails, their experiments are made again.

@@ -49,7 +49,7 @@ async def push(db, name):
     await db("RPUSH", name, "a-note")
 
 
-def application_in_tests(write=push, **habits):
+def application_in_tests(write=push, first=None, **habits):
     """Return a project whose published port is that of the store."""
 
     async def published_store(process, data):
@@ -69,7 +69,8 @@ def application_in_tests(write=push, **habits):
         await asyncio.sleep(0.1)
         assert await db("LLEN", name) == 1
 
-    tests = Suite({"a.py::slow": without_calls, "b.py::add": add}, set_up)
+    earlier = {"a.py::first": lambda connect: first(client(connect))} if first else {}
+    tests = Suite({"a.py::slow": without_calls, **earlier, "b.py::add": add}, set_up)
     return SimulatedProject({"web": Service(published_store)}, tests)
 
 
@@ -105,6 +106,26 @@ async def count_visit(db, name):
 def test_an_application_inside_the_tests_must_not_hide_a_write_that_they_need(write, errors, copies):
     result = application_in_tests(write).tried(copies=copies)
     assert ids_of(result) == [finding_id("false-success", TESTS, "web", "RPUSH")] * errors
+
+
+def test_the_leftovers_of_one_selection_do_not_hide_the_error_of_the_next():
+    async def both(db):
+        await db("LREM", "open", "one")
+        await swallow(db, name := new_name())
+        count = await db("LLEN", name)
+        is_clean = not await db("LLEN", "left")
+        await db("UNLINK", "left")
+        assert (count, is_clean) == (1, True)
+
+    async def leaving_data(db):
+        try:
+            await both(db)
+        except OSError:
+            await db("SET", "left", 1)
+            raise
+
+    result = application_in_tests(first=leaving_data).tried("*lose reply to LREM", "*lose reply to RPUSH")
+    assert result.verdict.word != "passed"
 
 
 def test_inside_the_tests_a_further_write_of_a_new_size_is_another_place():

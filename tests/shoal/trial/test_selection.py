@@ -107,6 +107,21 @@ def test_a_breakage_that_only_another_test_shows_is_found(later, copies):
     assert (len(result.rows), result.left_out) == (1 + len(later), ())
 
 
+def test_harm_that_only_the_selection_has_shown_does_not_pass():
+    class DoublingOnce(Idempotent):
+        has_doubled = False
+
+        async def post(self, name):
+            try:
+                await super().post(name)
+            except OSError:
+                await self.db("SADD" if self.has_doubled else "RPUSH", name, "a-note-of-some-length")
+                self.has_doubled = True
+
+    result = notes(DoublingOnce.service(), suite()).tried("*lose reply to SADD")
+    assert (result.verdict.word, len(result.unexplained)) == ("undecided", 1)
+
+
 def test_a_test_that_needs_an_earlier_one_brings_its_file():
     written = []
 
