@@ -17,6 +17,7 @@ from typing import Any
 
 import msgspec
 
+from shoal.decoding import prepared
 from shoal.scenario.docker.client import DockerClient, ok
 from shoal.trial.evidence.timeline import TimedTest, Timeline
 
@@ -114,7 +115,7 @@ class PytestLink:
 def parse_timeline(lines: Sequence[bytes], origin: float) -> Timeline:
     """Read the plugin's line for each session. Tests that overlap say nothing about the cause of a call."""
     try:
-        sessions = [msgspec.json.decode(line, type=_Session) for line in lines]
+        sessions = [msgspec.json.decode(line, type=prepared(_Session)) for line in lines]
     except msgspec.DecodeError:
         return Timeline()
     tests = sorted(
