@@ -10,8 +10,6 @@ FIRST_COPY = 1
 """The number of the copy that is spread over several hosts, and whose tests use the real folders."""
 OWN_S = 3.0
 """Shoal's overhead for each experiment, used in the estimate of the remaining time."""
-SELECTION_RUNS = 3
-"""The runs of an experiment's selected tests, with its share of the whole command's runs that follow."""
 HOLDS = (Method.HOLD_REPLY, Method.HOLD_CONNECT)
 SIMPLE_CAUSES = (Method.KILL, Method.NEW_ADDRESS)
 """A breakage that one of these experiments shows is not reported again for a more special fault."""
@@ -41,7 +39,7 @@ class Schedule:
         outage_s: float,
         selection_s: Callable[[Experiment], float | None] = lambda _: None,
     ) -> None:
-        """``selection_s`` returns the duration of the tests that an experiment runs in place of all."""
+        """``selection_s`` returns the time of all runs of an experiment that selects its tests."""
         self._selection_s = selection_s
         self._test_s, self._outage_s = test_s, outage_s
         self._positions = {experiment: number for number, experiment in enumerate(experiments)}
@@ -139,7 +137,7 @@ class Schedule:
     def estimate_s(self, experiment: Experiment) -> float:
         """Return how long an experiment takes if it finds nothing."""
         if (selection_s := self._selection_s(experiment)) is not None:
-            return SELECTION_RUNS * selection_s + OWN_S / 2
+            return selection_s + OWN_S / 2
         return OWN_S + 2 * self._test_s + self._outage_s * OUTAGE_SHARES.get(experiment.method, 0.0)
 
     def pending_s(self) -> float:

@@ -14,6 +14,8 @@ from shoal.trial.plan.experiment import Experiment, Method
 
 METHODS = (Method.LOSE_REPLY, Method.ANSWER_503, Method.LOSE_REQUEST, Method.LOSE_ONCE, Method.CUT_REPLY)
 """These experiments break one call, and restart nothing, so the harm of several can be looked for at once."""
+RUNS = 3
+"""A selection runs before, during and after the fault. An application in the tests needs no last run."""
 FAILED_CHECKS_MAX = 3
 IN_VAIN_MAX = 2
 
@@ -53,5 +55,6 @@ class Selections:
         self._in_vain[Link(experiment.caller, experiment.service)] += -1 if has_decided else 1
 
     def expected_s(self, experiment: Experiment) -> float | None:
-        """Return how long a run of an experiment's selection takes; None if it has none."""
-        return next((expected_s(tests, self._whole) for tests in self.candidates(experiment)), None)
+        """Return how long the runs of an experiment's selection take; None if it has none."""
+        runs = RUNS - (experiment.caller in self._baseline.testers)
+        return next((runs * expected_s(tests, self._whole) for tests in self.candidates(experiment)), None)
