@@ -81,11 +81,13 @@ stock: dev ## test on an emulated Debian with systemd and Debian's kernels, and 
 compose-test: dev ## test compose.yaml and deploy/ on real Docker engines, as root; only a part: make compose-test ONLY=cluster; measure: ONLY=figures; try by hand: ONLY=shell
 	@$(PYTHON_HERE) -m tests.tools.compose $(ONLY)
 
-explore: dev ## plant bugs, and check that the invariants find them; one: make explore ONLY=reply-lost; programs of users: make explore PROGRAMS=pysyncobj SEEDS=1-1000; solutions of labs: make explore LABS=all SEEDS=1000; verdicts on a store with known mistakes: make explore VERDICTS=10000, and on generated projects, histories or replies: make explore VERDICTS=2000 OF=projects; network faults against their model: make explore FAULTS=300 PATHS=fast-path; branches against runs from boot: make explore BRANCHES=100; published bugs of real systems: make explore BUGS=all BUDGET=15m; `shoal try` on published bugs of libraries: make explore YARDSTICK=all
+explore: dev ## plant bugs, and check that the invariants find them; one: make explore ONLY=reply-lost; programs of users: make explore PROGRAMS=pysyncobj SEEDS=1-1000; solutions of labs: make explore LABS=all SEEDS=1000; verdicts on a store with known mistakes: make explore VERDICTS=10000, and on generated projects, histories or replies: make explore VERDICTS=2000 OF=projects; network faults against their model: make explore FAULTS=300 PATHS=fast-path; branches against runs from boot: make explore BRANCHES=100; published bugs of real systems: make explore BUGS=all BUDGET=15m; `shoal try` on published bugs of libraries: make explore YARDSTICK=all, and on public projects: make explore PROJECTS=all TABLE=FILE
 ifdef BUGS
 	@$(PYTHON_HERE) -m tests.tools.real_bugs $(BUGS) $(if $(BUDGET),--budget $(BUDGET)) $(ARGS)
 else ifdef YARDSTICK
 	@$(PYTHON_HERE) -m tests.tools.yardstick $(YARDSTICK) $(ARGS)
+else ifdef PROJECTS
+	@$(PYTHON_HERE) -m tests.tools.projects $(PROJECTS) $(if $(TABLE),--table "$(TABLE)") $(ARGS)
 else ifdef FAULTS
 	@$(PYTHON_HERE) -m tests.tools.fault_model $(FAULTS) $(if $(PATHS),--paths $(PATHS)) $(ARGS)
 else ifdef VERDICTS

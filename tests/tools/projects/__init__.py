@@ -1,0 +1,1 @@
+"""Runs `shoal try` on public projects, with their own test commands."""
