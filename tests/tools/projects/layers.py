@@ -14,7 +14,7 @@ from tests.tools.projects.packages import cache, digest, install, path_with, run
 FILES = Path(__file__).with_name("files")
 DEBIAN = (
     *("bash", "coreutils", "curl", "dash", "findutils", "grep", "gzip", "libc-bin", "libpq5", "login"),
-    *("passwd", "procps", "sed", "tar", "util-linux"),
+    *("netcat-traditional", "passwd", "procps", "sed", "tar", "util-linux"),
 )
 """What the projects' scripts expect in a base image, or install into it."""
 UNUSED = ("conda-meta", "include", "man", "share/doc", "share/man", "lib/python3*/test", "lib/*.a")
@@ -33,6 +33,7 @@ def system() -> str:
         (root / "ready").unlink()
         (root / "tmp").chmod(0o1777)
         (root / "home").mkdir(exist_ok=True)
+        (root / "usr/bin/nc").symlink_to("/bin/nc.traditional")
         run("/sbin/ldconfig", "-r", root)
 
     return _layer(digest("system", DEBIAN), write)

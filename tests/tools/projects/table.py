@@ -7,6 +7,8 @@ from typing import Literal
 
 import msgspec
 
+from tests.tools.projects.packages import NotPrepared
+
 
 class Image(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """An image that a project names, and the packages from which it is assembled."""
@@ -20,22 +22,23 @@ class Image(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
 
 
 class Bug(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A few lines that are planted in a file of a project, and the findings that name their mistake."""
+    """A change that is planted in a file of a project, and the findings that name its mistake."""
 
     file: str
-    after_line: int | None = None
-    """The line after which they are inserted; by default the last one."""
-    text: str
+    old: str
+    """A text that occurs once in the file."""
+    new: str
     kinds: tuple[str, ...]
     callee: str = ""
     """The server whose faults show the mistake."""
 
     def plant(self, checkout: Path) -> None:
-        """Insert the lines."""
-        lines = (checkout / self.file).read_text().splitlines()
-        place = len(lines) if self.after_line is None else self.after_line
-        lines[place:place] = self.text.splitlines()
-        (checkout / self.file).write_text("".join(f"{line}\n" for line in lines))
+        """Replace the old text with the new one. Raises NotPrepared."""
+        file = checkout / self.file
+        text = file.read_text() if file.is_file() else ""
+        if (count := text.count(self.old)) != 1:
+            raise NotPrepared(f"{self.file} must have the bug's old text once, but has it {count} times")
+        file.write_text(text.replace(self.old, self.new))
 
 
 class Project(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -44,8 +47,6 @@ class Project(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     repository: str
     """OWNER/NAME on GitHub."""
     commit: str
-    style: Literal["host", "in-process", "exec", "service"]
-    """Where its tests run; see the README."""
     command: tuple[str, ...]
     """The project's own test command."""
     folder: str = "."
