@@ -19,7 +19,13 @@ from shoal.trial.result import TESTS, ExperimentResultRow
 
 FAILED_IN_VIEW = "the tests failed on a further copy, whose files and output are not kept"
 WRONG_DATA_KINDS = ("unsafe-retry", "false-success", "repeated-job", "lost-job", "lasting-damage")
-_READ_FROM_CALLS = (records.KnownCause, records.Waited, records.ReplyLost, records.CallsFailed)
+_READ_FROM_CALLS = (
+    records.KnownCause,
+    records.Waited,
+    records.ReplyLost,
+    records.CallsFailed,
+    records.TestsAway,
+)
 """A failure of the tests hides no finding behind the gaps of these observations."""
 
 
@@ -33,7 +39,7 @@ def counts_in_view(judgement: Judgement, case: Case) -> bool:
     runs = case.record.runs
     if judgement.undecided or judgement.questions or has_new_finding(judgement, case):
         return False
-    if not all(case.usual.is_as_thorough(run) for run in runs if not run.problem):
+    if not all(case.usual.is_as_thorough(run) for run in runs if not (run.problem or run.only)):
         return False
     failed = [run for run in runs if run.problem]
     if not failed:

@@ -22,9 +22,10 @@ from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment
 from shoal.trial.plan.schedule import Schedule
 from shoal.trial.records import ExperimentRecord
-from shoal.trial.result import TESTS
 from shoal.trial.stage.fault_free import pause_after, wait_until_tests_pass
+from shoal.trial.stage.fresh_data import is_recovery_proven, renew_used_data, run_without_blaming_used_data
 from shoal.trial.stage.repeats import Repeats
+from shoal.trial.stage.selections import Selections
 from shoal.trial.stage.stage import POLL_S, ExperimentsStopped, Stage
 from shoal.trial.stage.turns import Turns
 
@@ -66,6 +67,7 @@ class Shared:
     recorder: ResultRecorder
     schedule: Schedule
     repeats: Repeats
+    selections: Selections
     turns: Turns
     say: Callable[[str], None]
     late_jobs: set[str] = field(default_factory=set)
@@ -160,6 +162,8 @@ class ProjectCopy:
     async def wait_for_turn(self) -> None:
         """Wait until the tests may run. A fault that lasts as long as a test run must begin only then."""
         began = self.stage.now()
+        if self.shared.baseline.run_on_used_data and is_recovery_proven(self.stage):
+            await renew_used_data(self.stage)
         await self.shared.turns.begin_run(self.number)
         self.held_up_s += self.stage.now() - began
 
@@ -167,51 +171,62 @@ class ProjectCopy:
         """Return a context in which no other copy runs tests, so that their load explains no failure."""
         return self.shared.turns.alone(self.number)
 
-    async def run_tests(self, without: Collection[str] = (), extra_s: float = 0.0) -> UserTestsResult:
-        """Run the tests once. A run in which tests have skipped themselves has not passed."""
-        run = await self._run_and_check_tests(without, extra_s)
+    async def run_tests(
+        self, without: Collection[str] = (), extra_s: float = 0.0, only: tuple[str, ...] = ()
+    ) -> UserTestsResult:
+        """Run the tests once, or ``only`` some. Tests that skip themselves have not passed."""
+        await self.wait_for_turn()
+        run_once = partial(self._run_and_check_tests, without, extra_s, only)
+        run = await run_without_blaming_used_data(self.stage, self.shared.baseline, run_once)
         if run.problem:
-            run = replace(run, was_turned_away=await self._was_turned_away(run, without))
+            run = await self._with_absences(run, without)
         self.passes += not run.problem
         self.stage.runs.append(run)
         is_local = any(step.local for step in self.shared.baseline.tests.values())
         if run.problem and is_local and not self.stage.has_view:
             began = time.time() - (self.stage.now() - run.began)
             self.shared.recorder.named_files.read_after_failure(run.output, began)
-        if self.stage.has_view and not (run.problem or self.shared.baseline.usual.is_as_thorough(run)):
+        if self.stage.has_view and not (
+            run.problem or only or self.shared.baseline.usual.is_as_thorough(run)
+        ):
             await self.stage.sleep(POLL_S)  # the log can be late
             return self.stage.with_calls(run)
         return run
 
-    async def _run_and_check_tests(self, without: Collection[str], extra_s: float) -> UserTestsResult:
+    async def _run_and_check_tests(
+        self, without: Collection[str], extra_s: float, only: tuple[str, ...]
+    ) -> UserTestsResult:
         stage, usual = self.stage, self.shared.baseline.usual
         limit_s = GRACE_S + SLOWDOWN * self.shared.baseline.took_s + extra_s
         await self.wait_for_turn()
         try:
-            run = await stage.run_tests(self.shared.baseline.tests, limit_s, without)
+            tests = self.shared.baseline.tests
+            run = await (
+                stage.run_timed_tests(tests, limit_s, only)
+                if only
+                else stage.run_tests(tests, limit_s, without)
+            )
         finally:
             self.shared.turns.end_run(self.number)
         if run.problem:
             return run
+        if only:
+            have_passed = {test.name for test in run.timeline.tests if test.has_passed}.issuperset(only)
+            return run if have_passed else replace(run, problem="not all selected tests have passed")
         if skipped := usual.skipped_tests(run):
             return replace(run, problem="tests have skipped themselves", failed_tests=skipped)
-        are_requests_known = self.shared.options.tester in (
-            "",
-            *self.project.idle,
-        )  # else a server makes some
-        if are_requests_known and run.passed_tests is None and usual.has_given_up_early(run):
+        if run.passed_tests is None and usual.has_given_up_early(run):
             await stage.sleep(POLL_S)  # the log can be late
             run = stage.with_calls(run)
             if usual.has_given_up_early(run):
                 return replace(run, problem="they ended without their usual requests, as skipped tests do")
         return run
 
-    async def _was_turned_away(self, run: UserTestsResult, away: Collection[str]) -> bool:
-        """Return whether a service that the tests call was down, or has not accepted their connection."""
-        testers, stage = (TESTS, self.shared.options.tester), self.stage
+    async def _with_absences(self, run: UserTestsResult, away: Collection[str]) -> UserTestsResult:
+        """Note whether a failed run has lacked a service that the tests call, or one in which they run."""
+        testers, stage = self.stage.testers, self.stage
         attempts = (flow for flow in stage.calls.connections() if flow.opened >= run.began)
-        if any(flow.caller in testers and not (flow.is_accepted or flow.used) for flow in attempts):
-            return True
+        is_refused = any(flow.caller in testers and not (flow.is_accepted or flow.used) for flow in attempts)
         fronts = self.containers_of(
             link.callee for link in self.shared.baseline.links if link.caller in testers
         )
@@ -221,7 +236,9 @@ class ProjectCopy:
             for program in printed.programs
             if program.running_since is not None
         }
-        return any(name in away or starts.get(name, math.inf) > run.began - PUBLISH_S for name in fronts)
+        is_down = any(name in away or starts.get(name, math.inf) > run.began - PUBLISH_S for name in fronts)
+        was_cut_off = any(starts.get(name, math.inf) > run.began for name in stage.containers_with_tests)
+        return replace(run, was_turned_away=is_refused or is_down or was_cut_off, was_cut_off=was_cut_off)
 
     async def wait_until_listening(self, services: Collection[str], limit_s: float = 0.0) -> bool:
         """Wait until services accept connections on their usual ports; False if they do not in time."""
@@ -254,6 +271,8 @@ class ProjectCopy:
     async def make_ready(self) -> None:
         """Replace a spoiled copy with new containers and empty volumes. Raises ExperimentsStopped."""
         if await self.still_works():
+            if self.shared.baseline.run_on_used_data:
+                await renew_used_data(self.stage)
             return
         await self.finish_waits()
         await self.running.aclose()

@@ -7,10 +7,10 @@ import itertools
 import json
 import random
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Collection
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection
+from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import replace
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol, TypeVar
 
 from msgspec import structs
 
@@ -34,6 +34,7 @@ from shoal.trial.options import TryCommandOptions
 from shoal.trial.records import OwnRestart
 from shoal.trial.result import TESTS
 from shoal.trial.stage.junit_files import JUnitFiles
+from shoal.trial.stage.pytest_link import PytestLink
 from shoal.trial.stage.runner_report import RunnerReport
 
 UNTIL_HEALED: dict[str, Any] = {"at": Seconds(), "lasts": Seconds(FAULT_S_MAX)}
@@ -56,6 +57,24 @@ class TestsPlace(NamedTuple):
 
 
 REAL_FOLDERS = TestsPlace()
+Value = TypeVar("Value")
+
+
+class TestsEngine(Protocol):
+    """The Docker engine through which tests on this machine reach the project."""
+
+    @property
+    def services_with_tests(self) -> set[str]:
+        """The services in whose containers the tests have run a command."""
+
+    async def serve_run(self, run: Awaitable[Value]) -> Value:
+        """Wait for one run of the tests, and then end the containers and commands that it has left."""
+
+    async def set_paused(self, *, is_paused: bool) -> None:
+        """Stop or continue the tests that run in containers."""
+
+    def fix_project(self) -> None:
+        """From now on, refuse requests that would need another project."""
 
 
 class ExperimentsStopped(Exception):
@@ -93,11 +112,28 @@ class Stage:
         """The names of the experiments that have got their result here."""
         self.is_doubted = False
         """Whether an experiment has already been put down to trouble of Shoal or of the machine."""
+        self.testers = (TESTS, *project.idle)
+        """The callers that stand for the tests."""
+        self.services_with_tests = {options.tester} - {""}
+        """The services in whose containers the tests run, so that the tests end and pause with them."""
         self._numbers = itertools.count()
         self.junit: JUnitFiles | None = None
+        self.pytest: PytestLink | None = None
+        self.engine: TestsEngine | None = None
+        self.renew: Callable[[], Awaitable[None]] | None = None
+        """Replaces all containers and volumes of the project. It can raise ExperimentsStopped."""
+        self.renewed_at: deque[float] = deque(maxlen=RUNS_MAX)
+        self.has_used_data = False
+        """Whether the tests have run since the volumes were empty."""
         self._place = place
         self.has_view = place != REAL_FOLDERS
         """Whether the tests run in a private view of the user's folders, where no failure is a verdict."""
+
+    @property
+    def containers_with_tests(self) -> tuple[str, ...]:
+        """The containers in which the tests run. Of several replicas, `--in` and Compose take the first."""
+        replicas = map(self.project.containers_of, sorted(self.services_with_tests))
+        return tuple(name for names in replicas for name in itertools.islice(names, 1))
 
     async def sleep(self, seconds: float) -> None:
         """Sleep for this many seconds on the testbed's clock."""
@@ -144,18 +180,17 @@ class Stage:
     @asynccontextmanager
     async def tests_paused(self, tests: model.ExecStep) -> AsyncIterator[None]:
         """Keep the running tests from doing anything during the `with` body."""
-        if not tests.local:
-            fault = await self.execute_step(model.PauseStep(container=tests.container, **UNTIL_HEALED))
-            try:
-                yield
-            finally:
-                await self.heal(fault)
-            return
-        self.run.executor.local_commands.set_paused(is_paused=True)
-        try:
+        async with AsyncExitStack() as paused:
+            if tests.local:
+                self.run.executor.local_commands.set_paused(is_paused=True)
+                paused.callback(self.run.executor.local_commands.set_paused, is_paused=False)
+            if self.engine:
+                await self.engine.set_paused(is_paused=True)
+                paused.push_async_callback(self.engine.set_paused, is_paused=False)
+            elif containers := self.containers_with_tests:
+                fault = await self.execute_step(model.PauseStep(containers=containers, **UNTIL_HEALED))
+                paused.push_async_callback(self.heal, fault)
             yield
-        finally:
-            self.run.executor.local_commands.set_paused(is_paused=False)
 
     def doubt_at(self, at: float, failure: Verdict | None = None) -> str:
         """Name the trouble of Shoal or of the machine that may explain a failure at a time; "" if none."""
@@ -186,13 +221,16 @@ class Stage:
             await self._prepare_tests(tests[""])
         began, timeout = self.now(), Seconds(round(limit_s))
         steps = {name: step for name, step in tests.items() if step.container not in without} or tests
-        results = await asyncio.gather(
+        running = asyncio.gather(
             *(
                 self.run.execute_step(next(self._numbers), structs.replace(step, timeout=timeout))
                 for step in steps.values()
             )
         )
-        ended = self.now()
+        results = await (self.engine.serve_run(running) if self.engine else running)
+        ended, self.has_used_data = self.now(), True
+        if self.engine:
+            self.services_with_tests |= self.engine.services_with_tests
         failed = {name: done for name, done in zip(steps, results, strict=True) if done.problem}
         output = "\n".join(done.said.rstrip() for done in failed.values() or results)
         problem = next((done.problem for done in failed.values()), "")
@@ -218,10 +256,29 @@ class Stage:
         )
         return self.with_calls(result)
 
+    async def run_timed_tests(
+        self, tests: Tests, limit_s: float, only: tuple[str, ...] = ()
+    ) -> UserTestsResult:
+        """Run all tests, or ``only`` some, and learn when each one runs."""
+        if self.pytest is None or "" not in tests:
+            return await self.run_tests(tests, limit_s)
+        docker, containers, variables = (
+            self.run.docker,
+            self.containers_with_tests,
+            self.run.executor.exec_variables,
+        )
+        await self.pytest.begin_run(docker, containers, only)
+        variables.update(added := await self.pytest.variables_of_command(docker, tests[""].container))
+        run = await self.run_tests(tests, limit_s)
+        for name in added:
+            del variables[name]
+        origin = asyncio.get_running_loop().time() - self.now()
+        return replace(run, only=only, timeline=await self.pytest.end_run(docker, containers, origin))
+
     def with_calls(self, run: UserTestsResult, until: float = 0.0) -> UserTestsResult:
         """Return a run with the calls that the log has for it now, and with those ``until`` a later time."""
         calls = self.calls.calls_between(run.began, max(run.ended, until))
-        requests = [call for call in calls if is_work(call) and call.caller in (TESTS, self._options.tester)]
+        requests = [call for call in calls if is_work(call) and call.caller in self.testers]
         return replace(run, calls=calls, requests=requests)
 
     async def _read_report(self, *, has_failed: bool) -> RunnerReport | None:
