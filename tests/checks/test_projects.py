@@ -11,6 +11,7 @@ from click.testing import CliRunner
 
 from tests.tools import projects
 from tests.tools.projects.__main__ import main
+from tests.tools.projects.checkout import Checkout
 from tests.tools.projects.packages import NotPrepared
 from tests.tools.projects.score import Found, Tried, finding_of
 from tests.tools.projects.table import Bug, read_table
@@ -60,3 +61,10 @@ def test_a_finding_counts_only_if_the_unchanged_project_lacks_it() -> None:
 @pytest.mark.parametrize("other", [{"kind": "crash"}, {"callee": "cache"}])
 def test_a_finding_must_fit_the_bug(other: dict[str, str]) -> None:
     assert finding_of(BUG, Tried(findings=(msgspec.structs.replace(RETRY, **other),)), Tried()) is None
+
+
+def test_two_runs_do_not_share_a_copy(table: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(table.parent))
+    checkout = Checkout("shop", read_table(table)["shop"])
+    with checkout.reserved(), pytest.raises(NotPrepared, match="another run"), checkout.reserved():
+        pass

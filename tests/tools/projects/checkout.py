@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
+import fcntl
 import shutil
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -24,6 +27,17 @@ class Checkout:
     def variables(self) -> dict[str, str]:
         """Return what the project's steps and tests need in their environment."""
         return {**self.project.variables, "PATH": path_with(self.project.tools)}
+
+    @contextlib.contextmanager
+    def reserved(self) -> Iterator[None]:
+        """Keep other runs away, which would replace the one copy of the project."""
+        self._home.mkdir(parents=True, exist_ok=True)
+        with (self._home / "lock").open("w") as lock:
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                raise NotPrepared(f"another run is using {self._home}: wait for its end") from None
+            yield
 
     def source(self) -> Path:
         """Return a folder with the pinned commit, which nobody may change."""

@@ -42,6 +42,10 @@ class Run:
         The project's own test command is added unless the options have one.
         """
         checkout = Checkout(self.name, self.project)
+        with checkout.reserved():
+            return self._try_in(checkout, options)
+
+    def _try_in(self, checkout: Checkout, options: Sequence[str]) -> Tried:
         images = {name: assemble(image, checkout.source()) for name, image in self.project.images.items()}
         copy = checkout.fresh_copy()
         if self.variant == PLANTED:
