@@ -74,9 +74,18 @@ def filled(script: str, packages: Sequence[str], source: Path) -> str:
         (downloads := root / "opt/packages").mkdir(parents=True)
         variables = {"ROOT": str(root), "PACKAGES": str(downloads), "PATH": path_with(packages)}
         run("sh", "-ec", script, folder=copy, variables=variables)
+        _relocate_links(root)
         run("chmod", "-R", "a+rwX", downloads)  # Package managers write to their caches, as any user.
 
     return _layer(digest("filled", script, packages, source.name), write)
+
+
+def _relocate_links(root: Path) -> None:
+    """Make absolute links into a folder, such as those of uv's cache, work once it is the root."""
+    for link in [path for path in root.rglob("*") if path.is_symlink()]:
+        if (target := link.readlink()).is_relative_to(root):
+            link.unlink()
+            link.symlink_to("/" / target.relative_to(root))
 
 
 def _layer(key: str, write: Callable[[Path], None]) -> str:
