@@ -104,7 +104,7 @@ def assemble(image: Image, source: Path) -> str:
     document = {
         "architecture": {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()],
         "os": "linux",
-        "config": _configuration(recipe),
+        "config": _configuration(recipe, image),
         "rootfs": {"type": "layers", "diff_ids": names},
     }
     manifest = {
@@ -129,8 +129,8 @@ def _texts(recipe: Recipe) -> dict[str, str]:
     return {**texts, **recipe.texts}
 
 
-def _configuration(recipe: Recipe) -> dict[str, object]:
-    variables = {"PATH": PATH, "LANG": "C.UTF-8", **recipe.variables}
+def _configuration(recipe: Recipe, image: Image) -> dict[str, object]:
+    variables = {"PATH": PATH, "LANG": "C.UTF-8", **recipe.variables, **image.variables}
     settings = {
         "Env": [f"{name}={value}" for name, value in variables.items()],
         "Entrypoint": [f"/{ENTRYPOINT}"] if recipe.entrypoint else None,

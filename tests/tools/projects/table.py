@@ -17,6 +17,8 @@ class Image(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     """The official image whose entrypoint and variables it has."""
     packages: tuple[str, ...] = ()
     """Packages of conda-forge, such as "python=3.9"."""
+    variables: dict[str, str] = {}
+    """Further variables of the official image that the project reads, such as PYTHON_VERSION."""
     fill: str = ""
     """A script that adds files below $ROOT. It runs on this machine, in a copy of the project's files."""
 
