@@ -16,6 +16,8 @@ MANIFEST = "application/vnd.oci.image.manifest.v1+json"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 ENTRYPOINT = "usr/local/bin/docker-entrypoint.sh"
 INSTALLERS = {"usr/bin/apt-get": "installed.sh", "usr/bin/apk": "installed.sh"}
+FIRST_SCRIPTS = {"docker-entrypoint-initdb.d/.keep": ""}
+"""PostgreSQL's folder must exist, or an `ADD` would make a file of that name."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -64,6 +66,7 @@ RECIPES = {
         ports=(5432,),
         volume="/var/lib/postgresql/data",
         stop_signal="SIGINT",
+        texts=FIRST_SCRIPTS,
     ),
     "postgres-18": Recipe(
         command=("postgres",),
@@ -73,6 +76,7 @@ RECIPES = {
         ports=(5432,),
         volume="/var/lib/postgresql",
         stop_signal="SIGINT",
+        texts=FIRST_SCRIPTS,
     ),
     "redis": Recipe(
         command=("redis-server",),
