@@ -33,13 +33,15 @@ def try_project(run: Run, options: list[str]) -> Tried:
     return tried
 
 
-def print_table(projects: Mapping[str, Project], results: Mapping[tuple[str, str], Tried]) -> int:
+def print_table(
+    projects: Mapping[str, Project], results: Mapping[tuple[str, str], Tried], *, baseline: bool
+) -> int:
     """Print a row for each run, and return how many planted bugs were missed."""
     click.echo(ROW.format(*HEADINGS))
     missed = 0
     for (name, variant), tried in results.items():
         outcome = ""
-        if variant == PLANTED:
+        if variant == PLANTED and not baseline:
             found = finding_of(projects[name].bug, tried, results.get((name, UNCHANGED)))
             outcome = f"found: {found.id}" if found else "MISSED"
             missed += found is None
@@ -47,7 +49,9 @@ def print_table(projects: Mapping[str, Project], results: Mapping[tuple[str, str
         first = "-" if tried.first_error_s is None else f"{tried.first_error_s:.0f} s"
         errors = sum(found.severity == "error" for found in tried.findings)
         figures = f"{tried.wall_s:.0f} s", first, errors, len(tried.findings) - errors
-        click.echo(ROW.format(name, variant, made if tried.has_baseline else "NO BASELINE", *figures, outcome))
+        click.echo(
+            ROW.format(name, variant, made if tried.has_baseline else "NO BASELINE", *figures, outcome)
+        )
     return missed
 
 
@@ -57,7 +61,9 @@ def print_table(projects: Mapping[str, Project], results: Mapping[tuple[str, str
 @click.option("--variant", type=click.Choice(VARIANTS), help="Run only this one.")
 @click.option("--baseline", is_flag=True, help="Only check that the tests pass without a fault.")
 @click.option("--options", default="", help="Further arguments of `shoal try`.")
-@click.option("--keep", "kept", type=Path, default="bench-results/projects", help="The folder for the output.")
+@click.option(
+    "--keep", "kept", type=Path, default="bench-results/projects", help="The folder for the output."
+)
 def main(chosen: str, table: Path, variant: str | None, baseline: bool, options: str, kept: Path) -> None:
     """Run `shoal try` on public projects. Exit with 1 if one does not run, or too many bugs are missed."""
     try:
@@ -66,7 +72,9 @@ def main(chosen: str, table: Path, variant: str | None, baseline: bool, options:
         raise click.UsageError(f"{table} is no table of projects: {error}") from error
     names = list(projects if chosen == "all" else dict.fromkeys(chosen.split(",")))
     if unknown := [name for name in names if name not in projects]:
-        raise click.UsageError(f'there is no project "{unknown[0]}": choose all, or from {", ".join(projects)}')
+        raise click.UsageError(
+            f'there is no project "{unknown[0]}": choose all, or from {", ".join(projects)}'
+        )
     kept.mkdir(parents=True, exist_ok=True)
     click.echo(f"the output of each run is in {kept}", err=True)
     further = [*(("--budget", "1s") if baseline else ()), *shlex.split(options)]
@@ -76,9 +84,9 @@ def main(chosen: str, table: Path, variant: str | None, baseline: bool, options:
         for each in ((variant,) if variant else VARIANTS)
     }
     click.echo()
-    missed = print_table(projects, results)
+    missed = print_table(projects, results, baseline=baseline)
     have_run = all(tried.has_baseline for tried in results.values())
-    sys.exit(0 if have_run and (baseline or missed <= len(names) // 8) else 1)
+    sys.exit(0 if have_run and missed <= len(names) // 8 else 1)
 
 
 if __name__ == "__main__":

@@ -98,7 +98,17 @@ def _layer(key: str, write: Callable[[Path], None]) -> str:
             root, archive = Path(scratch, "root"), Path(scratch, "layer.tar")
             root.mkdir()
             write(root)
-            run("tar", "--create", "--file", archive, "--owner=0", "--group=0", "--numeric-owner", ".", folder=root)
+            run(
+                "tar",
+                "--create",
+                "--file",
+                archive,
+                "--owner=0",
+                "--group=0",
+                "--numeric-owner",
+                ".",
+                folder=root,
+            )
             with archive.open("rb") as file:
                 name = f"sha256:{hashlib.file_digest(file, 'sha256').hexdigest()}"
             archive.rename(blob(name))

@@ -13,7 +13,9 @@ from tests.tools.projects.packages import NotPrepared
 class Image(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """An image that a project names, and the packages from which it is assembled."""
 
-    like: Literal["python", "node", "postgres", "postgres-18", "redis", "mongo", "mailpit", "mailhog", "scratch"]
+    like: Literal[
+        "python", "node", "postgres", "postgres-18", "redis", "mongo", "mailpit", "mailhog", "scratch"
+    ]
     """The official image whose entrypoint and variables it has."""
     packages: tuple[str, ...] = ()
     """Packages of conda-forge, such as "python=3.9"."""
