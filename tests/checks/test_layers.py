@@ -31,6 +31,7 @@ BAD_IMPORTS = {
         "node/wire/bad.py": "import shoal.node.state.keys",
     },
     "trial": {"shoal/trial/judge/bad.py": "import shoal.trial.stage.stage"},
+    "trial-entry": {"shoal/cli/bad.py": "import shoal.trial.runner"},
     "shim": {"shoal/simulator/worse.py": "import shoal.simulator.shim.threads"},
     "shim-alone": {"shoal/simulator/shim/bad.py": "import shoal.node.errors"},
     "live": {"shoal/cluster/live/bad.py": "import shoal.simulator.loop"},

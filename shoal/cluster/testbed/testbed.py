@@ -321,12 +321,8 @@ class LiveTestbed:
         received: bytearray | None = None,
         environment: tuple[str, ...] = (),
     ) -> Outcome:
-        return await self._call_engine_api_in_thread(
-            node,
-            lambda: self._engines[node].exec_and_capture(
-                container, command, timeout_s, received, environment
-            ),
-        )
+        ask = partial(self._engines[node].exec_and_capture, container, command, timeout_s, received)
+        return await self._call_engine_api_in_thread(node, partial(ask, environment))
 
     async def start_interactive_exec(
         self, node: str, container: str, command: tuple[str, ...]

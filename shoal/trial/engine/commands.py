@@ -19,7 +19,7 @@ _REFUSE_OTHER_ENGINES = """is_value=
 for word; do
     case $is_value$word in
     -H*|--host|--host=*|-c*|--context|--context=*)
-        echo "shoal try refuses docker $word, because it leads away from the project: leave it out" >&2
+        echo "Shoal refuses docker $word, because it leads away from the project: leave it out" >&2
         exit 125;;
     --config|-l|--log-level|--tlscacert|--tlscert|--tlskey) is_value=value;;
     -*|value*) is_value=;;

@@ -77,7 +77,7 @@ class EngineState:
     def refusal(self, what: str, because: str) -> errors.NodeError:
         """Return the error for a request that cannot be served, and note it, since scripts hide errors."""
         self.note(f"Shoal has refused to {what} for your tests, because {because}")
-        return errors.NotImplemented(f"shoal try refuses to {what}, because {because}")
+        return errors.NotImplemented(f"Shoal refuses to {what}, because {because}")
 
     def project_name_in(self, request: Request) -> str:
         """Return the name of the project in a request's filters, and learn it; else the latest name."""

@@ -12,6 +12,7 @@ from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, InvalidC
 from shoal.cluster.testbed.compose_files import compose_command, find_compose_files
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.temporary import temporary_cluster
+from shoal.machine import timeouts
 from shoal.scenario.compose.names import NAME
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.play.local_command import run_local_command
@@ -80,7 +81,7 @@ async def _run_tests(cluster: str, settings: EngineSettings, options: TryCommand
         tests = run_local_command(options.command, options.folder, RUN_S_MAX, variables=engine.variables)
         running = asyncio.ensure_future(engine.serve_run(tests))
         try:
-            await asyncio.wait([running], timeout=FIRST_CALL_S)
+            await asyncio.wait([running], timeout=FIRST_CALL_S * timeouts.timeout_scale_factor())
             if engine.engine.state.is_used:
                 await asyncio.wait([running])
         finally:
