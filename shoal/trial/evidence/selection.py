@@ -23,6 +23,12 @@ class Selection:
 
     tests: tuple[str, ...]
     skip: int
+    place: object
+    """The test and its phase that make the site's call, and how many calls of that kind they make before."""
+
+    def is_target(self, hit: Call, site: CallSite, run: UserTestsResult) -> bool:
+        """Return False if a fault has hit another call, because the set-up has made more or fewer calls."""
+        return _place_of(hit, site, run) == self.place
 
 
 def is_worth_selecting(took_s: float, whole: UserTestsResult) -> bool:
@@ -64,7 +70,13 @@ def select_for(site: CallSite, usual: UsualCalls, run: UserTestsResult) -> Selec
     if causes(run) != causes(whole):
         return None
     call = calls_in_phase(run)[calls_in_phase(whole).index(target)]
-    return Selection(run.only, _calls_like(site, run).index(call))
+    return Selection(run.only, _calls_like(site, run).index(call), _place_of(call, site, run))
+
+
+def _place_of(call: Call, site: CallSite, run: UserTestsResult) -> object:
+    phase = run.timeline.phase_at(call.began)
+    earlier = (other for other in _calls_like(site, run) if other.began < call.began)
+    return phase, sum(run.timeline.phase_at(other.began) == phase for other in earlier)
 
 
 def _calls_like(site: CallSite, run: UserTestsResult) -> list[Call]:

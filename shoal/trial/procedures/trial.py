@@ -273,9 +273,7 @@ class Trial:
                 await self.heal(fault)
             run = self.stage.with_calls(testing.result(), self.healed if self.site.is_late else 0.0)
             hits = run.hits_of(fault)
-            if self.selection and not (
-                hits and run.problem and any(map(self.usual.is_in_trouble, last_attempts(run, self.usual)))
-            ):
+            if self.selection and not (hits and self._has_reported_error(self.selection, run, hits[0])):
                 raise NeedsAllTests  # any test may notice what the application has made of the fault
             if hits and (self._is_at_site(hits[0]) or (run.problem and not self.site.is_in_job)):
                 self.faulted = FaultedRun(run, fault, hits[0])
@@ -283,6 +281,11 @@ class Trial:
             if run.problem:
                 break
         raise self.missed_call()
+
+    def _has_reported_error(self, selection: Selection, run: UserTestsResult, hit: Call) -> bool:
+        """Return whether a fault has hit the site's call, and the selected tests have failed on an error."""
+        has_error = any(map(self.usual.is_in_trouble, last_attempts(run, self.usual)))
+        return bool(run.problem) and has_error and selection.is_target(hit, self.site, run)
 
     async def _inject_after_job_is_taken(self, step: model.AnyStep) -> str:
         """Begin a fault late, because it would otherwise keep the worker from finding its job."""

@@ -53,7 +53,8 @@ class _Session:
         self._tests.append(test)
         yield
         test["ended"] = _now()
-        test.setdefault("body_began", test["began"])
+        # Either its set-up has failed, or its body has run in another process.
+        test.setdefault("body_began", test["began" if test["has_passed"] else "ended"])
         test.setdefault("body_ended", test["ended"])
 
     @pytest.hookimpl(hookwrapper=True)

@@ -44,16 +44,17 @@ class Suite:
         assert not failures, failures
 
     async def _run_test(self, name, connect, failures):
-        test = {"name": name, "began": now(), "body_began": now()}
+        test = {"name": name, "began": now()}
         try:
             if self.set_up:
                 await self.set_up(connect)
                 await asyncio.sleep(0.01)
-                test["body_began"] = now()
+            test["body_began"] = now()
             await self.tests[name](connect)
         except (AssertionError, OSError):
             failures.append(name)
-        return test | {"body_ended": now(), "ended": now(), "has_passed": name not in failures}
+        ends = dict.fromkeys(("body_began", "body_ended", "ended"), now())
+        return ends | test | {"has_passed": name not in failures}
 
 
 def _append_line(path, line):

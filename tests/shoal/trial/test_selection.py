@@ -122,6 +122,16 @@ def test_harm_that_only_the_selection_has_shown_does_not_pass():
     assert (result.verdict.word, len(result.unexplained)) == ("undecided", 1)
 
 
+def test_a_fault_that_hits_the_set_up_instead_decides_nothing():
+    async def set_up(connect):
+        if len(tests.runs) == 5:  # the first run with the fault
+            await request(connect, "POST", new_name())
+
+    tests = Suite({UNIT: without_calls, ADD: add_and_count}, set_up)
+    (row,) = notes(Web.service(), tests).tried(LOSE_REPLY).rows
+    assert (tests.runs[4], row.selected_tests) == ([ADD], ())
+
+
 def test_a_test_that_needs_an_earlier_one_brings_its_file():
     written = []
 
