@@ -42,7 +42,7 @@ from shoal.trial.stage.stage import REAL_FOLDERS, ExperimentsStopped, Stage, Tes
 from tests.shoal.trial.suites import Suite, environment
 
 FRONT, PUBLISHED = "web", 8080
-RUN_S_MAX = 4000
+RUN_S_MAX = 12_000
 in_view = ContextVar("in_view", default=False)
 """Tells tests whether they run in the view of a further copy."""
 

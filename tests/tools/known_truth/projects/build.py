@@ -86,11 +86,11 @@ class Project:
         tests, names = {"test_units.py::test_slow": without_calls}, {}
 
         async def write(number, place, connect):
-            names[place] = self._name(number)
-            await self._write(connect, place, names[place])
+            names[connect, place] = self._name(number)
+            await self._write(connect, place, names[connect, place])
 
         async def read(place, connect):
-            await self._read(connect, place, names[place])
+            await self._read(connect, place, names[connect, place])
 
         async def both(number, place, connect):
             await write(number, place, connect)
