@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from shoal.cluster.calls.entries import Call, link_of, verb_and_table
-from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
+from shoal.trial.evidence.runs import FaultedRun
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.evidence.usual import UsualCalls
 
@@ -27,15 +27,14 @@ def has_ignored_error(faulted: FaultedRun, site: CallSite, usual: UsualCalls) ->
     run, _, hit = faulted
     if run.problem or hit.lifetime_s:  # a key that expires may only fill a cache
         return False
-    whole = usual.runs[-1]
-    examples = [call for call in whole.requests if site.has_kind_of(call)][site.skip :]
-    return bool(examples) and _count_later_uses(hit, run) <= _count_later_uses(examples[0], whole)
-
-
-def _count_later_uses(write: Call, run: UserTestsResult) -> int:
-    """Count the later calls for the table or the key of a write."""
 
     def target(call: Call) -> object:
         return link_of(call), verb_and_table(call)[1:] or call.key_digest
 
-    return sum(call.began > write.began and target(call) == target(write) for call in run.requests)
+    whole = usual.runs[-1]
+    examples = [call for call in whole.requests if site.has_kind_of(call)][site.skip :]
+    if not examples:
+        return False
+    # The whole run counts, because runners such as Jest change the order of their files.
+    usual_count = sum(target(call) == target(examples[0]) for call in whole.requests)
+    return sum(target(call) == target(hit) for call in run.requests) <= usual_count

@@ -8,9 +8,17 @@ from shoal.trial.evidence.hidden_errors import ErrorHidden, has_ignored_error
 from shoal.trial.evidence.lost_writes import Aftermath, doubt_about_success, request_reported_as_done
 from shoal.trial.evidence.retries import count_attempts, fails_without_retry, find_retry, is_retry_storm
 from shoal.trial.evidence.runs import describe_failure
-from shoal.trial.findings import NotTested
-from shoal.trial.judge.conclusions import Case, Conclusion, Confirmed, Measured, Remark, Undecided
-from shoal.trial.judge.ids import place_of
+from shoal.trial.findings import NotTested, Unexplained
+from shoal.trial.judge.conclusions import (
+    Case,
+    Conclusion,
+    Confirmed,
+    Measured,
+    OpenQuestion,
+    Remark,
+    Undecided,
+)
+from shoal.trial.judge.ids import UNEXPLAINED, finding_id, place_of
 from shoal.trial.judge.kinds import new_finding
 from shoal.trial.plan.experiment import Method
 from shoal.trial.records import CallsFailed, ReplyLost, WriteFailed
@@ -117,27 +125,22 @@ def _judge_false_success(seen: WriteFailed, case: Case) -> Conclusion:
 
 
 def judge_hidden_error(seen: ErrorHidden, case: Case) -> Conclusion:
-    """Report an application inside the tests that ignores the error of a write which the tests need."""
+    """Report a write whose error nobody inside the tests notices. No packet shows who overlooks it."""
     site, run = case.site, seen.lost_request.run
-    caller, callee = site.link
     if not (run.problem and has_ignored_error(seen.lost_reply, site, case.usual)):
         return Undecided(f"the tests missed a lost {site.kind} once, but not again", may_repeat=True)
-    finding = new_finding(
-        "false-success",
-        caller,
-        f"{caller} goes on as if its {site.kind} to {callee} had succeeded when it is lost. "
-        f"Then {describe_failure(run)}.",
-        callee,
-        site.kind,
-        place=place_of(site),
+    question = Unexplained(
+        id=finding_id(UNEXPLAINED, *site.link, site.kind, [*place_of(site)[1:], "ignored-error"]),
+        summary=f"Either the application inside the tests reports success although its {site.kind} to "
+        f"{site.link.callee} is lost, or a test ignores the error. Then {describe_failure(run)}.",
         evidence=(
             "Control: in 2 of 2 tries, the tests passed when only the reply was lost, with the same error.",
-            "Shoal does not see its answers. If it does report that error, the test ignores the answer.",
+            "Shoal does not see the answer. If the test checks it, the application hides the error.",
         ),
         calls=case.shown_calls(run),
-        control_calls=case.shown_calls(seen.lost_reply.run),
+        output=run.output,
     )
-    return Confirmed(finding, run, doubt=run.doubt)
+    return OpenQuestion(question, lambda _: False, run.doubt)
 
 
 def _judge_half_done(aftermath: Aftermath, case: Case) -> Conclusion:

@@ -5,10 +5,8 @@ from __future__ import annotations
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep, LoseRequestStep
 from shoal.trial.evidence.hidden_errors import ErrorHidden, has_ignored_error
 from shoal.trial.evidence.runs import FaultedRun
-from shoal.trial.judge.ids import place_of
 from shoal.trial.procedures.recovery import leave_wrong_data, recover_from_call_fault
 from shoal.trial.procedures.trial import Trial, confirming
-from shoal.trial.records import KnownCause
 
 
 def may_hide_error(trial: Trial, lost_reply: FaultedRun) -> bool:
@@ -20,16 +18,14 @@ def may_hide_error(trial: Trial, lost_reply: FaultedRun) -> bool:
 
 async def examine_hidden_error(trial: Trial) -> None:
     """Lose the write itself. If the tests miss it, repeat both faults."""
-    site, scope = trial.site, trial.scope_of(trial.site)
+    scope = trial.scope_of(trial.site)
     lose_request = LoseRequestStep(times=1, **scope)
     first = await trial.run_with_call_fault(lose_request)
     if not first.run.problem:
         await recover_from_call_fault(trial, first)
         return
     await leave_wrong_data(trial)
-    if known := trial.known("false-success", *site.link, site.kind, place_of(site)):
-        trial.note(KnownCause([known]))
-    elif trial.stage.has_view:
+    if trial.stage.has_view:
         trial.has_unexamined_harm = True
     else:
         with confirming("the tests passed on a lost reply, and failed on a lost request"):

@@ -105,7 +105,9 @@ async def count_visit(db, name):
 @pytest.mark.parametrize(("write", "errors"), [(swallow, 1), (look_up, 0), (count_visit, 0)])
 def test_an_application_inside_the_tests_must_not_hide_a_write_that_they_need(write, errors, copies):
     result = application_in_tests(write).tried(copies=copies)
-    assert ids_of(result) == [finding_id("false-success", TESTS, "web", "RPUSH")] * errors
+    # A test that ignores a true error answer looks the same, so nobody is accused.
+    assert [seen.id for seen in result.unexplained] == ["unexplained:tests:web:RPUSH@ignored-error"] * errors
+    assert (result.findings, bool(result.verdict.undecided)) == ((), bool(errors))
 
 
 def test_the_leftovers_of_one_selection_do_not_hide_the_error_of_the_next():

@@ -23,6 +23,7 @@ from tests.support.waiting import TIMEOUT_S
 def first_copy(folder, copied_bytes=0, **options):
     return mock.Mock(
         copied_bytes=copied_bytes,
+        engine=None,
         project=DeployableComposeProject(published(), {}),
         scenario=mock.Mock(compose_files=(folder / "compose.yaml",)),
         options=TryCommandOptions(command=("pytest",), folder=str(folder), **options),
