@@ -44,7 +44,11 @@ class LocalCommands:
         self._groups: set[int] = set()
 
     async def run(
-        self, command: tuple[str, ...], folder: str, limit_s: float, variables: Mapping[str, str]
+        self,
+        command: tuple[str, ...],
+        folder: str,
+        limit_s: float,
+        variables: Mapping[str, str] | None = None,
     ) -> Outcome:
         """Run a command as `run_local_command` does."""
         return await run_local_command((*self.prefix, *command), folder, limit_s, self._groups, variables)
