@@ -87,7 +87,7 @@ def test_her_folder_ends_as_the_runs_of_the_first_copy_leave_it(tmp_path, outsid
     assert (result["copies"], result["findings"], len(result["rows"]), result["stopped"]) == (
         copies,
         [],
-        2,
+        5,
         "",
     ), done.stderr
 
