@@ -34,6 +34,7 @@ def test_pytest_in_a_service_gets_a_selection_and_its_application_is_named(user)
     copy_project(user)
     pytest_in_web = "docker", "compose", "exec", "-T", "web", "python", "-m", "pytest", "/srv/inside.py"
     result = user.result_until("store: kill", "--", *pytest_in_web)
+    assert len(result["unexplained"]) == 1, result["rows"]
     (seen,) = result["unexplained"]
     assert "the application inside the tests reports success although its POST /notes" in seen["summary"]
     selected = {row["fault"]: row["selected_tests"] for row in result["rows"] if row["caller"]}
