@@ -215,3 +215,34 @@ def test_what_would_undo_an_experiment_is_refused_with_its_reason(project):
         docker swarm leave 2>&1 | grep 'Shoal refuses to serve POST /swarm'
     """
     assert sum("Shoal has refused" in note for note in project.try_script(script)["notes"]) == 2
+
+
+@pytest.mark.long
+def test_tests_behind_a_wait_for_health_meet_an_outage(project):
+    check = "services: {store: {healthcheck: {test: 'true', interval: 1s}}}"
+    (project.folder / "compose.override.yaml").write_text(check)
+    script = f"export BUG=gives-up\ndocker compose up --wait\ndocker compose run web {TEST} web:8000"
+    result = project.try_script(script, *OF_STORE, "--budget", "70s")
+    assert next(row["effect"] for row in result["rows"] if row["fault"] == "kill") == "stays broken"
+
+
+@pytest.mark.long
+def test_errors_in_the_log_of_an_earlier_experiment_do_not_fail_later_runs(project):
+    script = f"""
+        docker compose run web {TEST} web:8000
+        docker compose logs web >log
+        grep -q 'POST /notes' log
+        test "$(grep -c '" 503' log)" = 0
+    """
+    result = project.try_script(script, *OF_STORE, "--budget", "50s")
+    assert (errors(result), result["unexplained"], bool(result["rows"])) == ([], [], True)
+
+
+@pytest.mark.long
+def test_a_service_can_need_what_the_script_prepares(project):
+    (project.folder / "compose.override.yaml").write_text(
+        "services:\n  web:\n    restart: 'no'\n    healthcheck: {test: 'true', interval: 1s}\n"
+        "    command: sh -c 'test -e /app/schema && exec python /app/app.py web'"
+    )
+    script = f"touch schema\ndocker compose up --wait\ndocker compose run web {TEST} web:8000"
+    assert links(project.try_script(script)) == {("(tests)", "web"), ("web", "store")}

@@ -19,7 +19,7 @@ from shoal.node.api.http import (
     json_response,
 )
 from shoal.node.api.router import route
-from shoal.node.errors import Conflict, NotFound, NotModified, Unavailable
+from shoal.node.errors import Conflict, NotFound, Unavailable
 from shoal.scenario.compose.idle import may_end
 from shoal.scenario.compose.names import CLIENT, NAME, PROJECT_LABEL, SERVICE_LABEL
 from shoal.scenario.worlds.testbed import Unsupported
@@ -74,8 +74,9 @@ class ContainerRoutes:
         for real in (entry for listed in lists for entry in listed):
             if not _is_of_shoal(real["Names"][0], real["Labels"]):
                 entries.append(real)
+            is_hidden = state.first_fault_at and real["Names"][0][1:] in state.working_states
             entries += [
-                handle.as_listed(project, real)
+                handle.as_listed(project, {**real, "State": "running"} if is_hidden else real)
                 for handle in state.run.handles.all
                 if f"/{handle.container}" in real["Names"]
             ]
@@ -129,6 +130,8 @@ class ContainerRoutes:
         if (shown := json_of(answer := await self._hosts.send(host, request))) is None:
             return answer
         shown = with_shown_networks(self._state, shown)
+        if handle:
+            shown["State"] = self._state.hiding_faults(handle.container, shown["State"])
         return json_response(handle.as_inspected(self._state.project_name, shown) if handle else shown)
 
     @route("POST", "/containers/{id}/start")
@@ -138,21 +141,30 @@ class ContainerRoutes:
         handle, host, request = await self._locate(request, term)
         if handle is None:
             return await self._hosts.send(host, request)
-        real = await self._hosts.get(host, f"/containers/{handle.container}/json")
-        is_running = real is not None and real["State"]["Running"]
-        if handle.status == "running" and is_running:
-            raise NotModified("")
-        declarations, has_ended = self._state.settings.declarations, real is not None and not is_running
-        if has_ended and not declarations.is_fixed and may_end(declarations.latest.model, handle.service):
-            declarations.leave_to_tests(handle.service)
-            raise Unavailable(RESTARTING)
+        ended = await self._start_if_failed(handle, request)
+        if handle.status == "running" and ended is None:
+            return Response(204)
         if handle.status == "exited":
             handle.stopped = asyncio.Event()
         handle.status = "running"
         self._events.emit(handle, "start")
-        if real is not None and not is_running:  # it is a job that is done, or a fault keeps it down
-            self._events.emit(handle, "die", exitCode=str(real["State"]["ExitCode"]))
+        if ended is not None:
+            self._events.emit(handle, "die", exitCode=str(ended))
         return Response(204)
+
+    async def _start_if_failed(self, handle: Handle, start: Request) -> int | None:
+        """Start a service that has failed before any fault. Return the exit code of one that stays ended."""
+        state, declarations = self._state, self._state.settings.declarations
+        real = await self._hosts.get(handle.host, f"/containers/{handle.container}/json")
+        if real is None or (shown := state.hiding_faults(handle.container, real["State"]))["Running"]:
+            return None
+        if shown["ExitCode"] and state.first_fault_at is None:  # it may have lacked what the tests prepare
+            await self._hosts.send(handle.host, start)
+            return None
+        if not declarations.is_fixed and may_end(declarations.latest.model, handle.service):
+            declarations.leave_to_tests(handle.service)
+            raise Unavailable(RESTARTING)
+        return int(shown["ExitCode"])
 
     @route("POST", "/containers/{id}/stop", "/containers/{id}/kill")
     async def stop_container(self, request: Request, term: str) -> Answer:
@@ -230,10 +242,31 @@ class ContainerRoutes:
         handle, host, request = await self._locate(request, term)
         if handle and handle.status != "running":
             request = with_query(request, follow="0", stream="0")
-        answer = await self._hosts.send(host, request)
+        is_log = handle is not None and request.path.endswith("/logs")
+        answer = await (self._read_log if is_log else self._hosts.send)(host, request)
         if handle and handle.status == "running" and isinstance(answer, StreamingResponse):
             return replace(answer, pieces=_pieces_until(handle.stopped, answer.pieces))
         return answer
+
+    async def _read_log(self, host: str, request: Request) -> Answer:
+        """Return a service's log without the lines of earlier experiments, on which tests might fail."""
+        hidden_from, hidden_until = self._state.first_fault_at, self._state.run.began
+        has_range = any(
+            request.query_value(name) not in ("", "0", "all") for name in ("since", "until", "tail")
+        )
+        if hidden_from is None or hidden_from >= hidden_until or has_range:
+            return await self._hosts.send(host, request)
+        early = await self._hosts.send(host, with_query(request, follow="0", until=f"{hidden_from:.6f}"))
+        if not isinstance(early, StreamingResponse):
+            return early
+        first = b"".join([piece async for piece in early.pieces])
+        early.close()
+        late = await self._hosts.send(host, with_query(request, since=f"{hidden_until:.6f}"))
+        return (
+            replace(late, pieces=_preceded_by(first, late.pieces))
+            if isinstance(late, StreamingResponse)
+            else late
+        )
 
     @route("POST", "/containers/{id}/attach")
     async def attach_to_container(self, request: Request, term: str) -> Answer:
@@ -325,3 +358,10 @@ async def _pieces_until(
         yield piece
     if piece is None and last:
         yield last
+
+
+async def _preceded_by(first: bytes, pieces: AsyncGenerator[bytes, None]) -> AsyncGenerator[bytes, None]:
+    if first:
+        yield first
+    async for piece in pieces:
+        yield piece

@@ -33,7 +33,7 @@ class Handle:
     labels: Mapping[str, str] | None = None
     """Those with which the tests have created it; None if they have found it running."""
     status: Literal["created", "running", "exited"] = "running"
-    """While it is running, the tests see the true state of the container, which a fault may have killed."""
+    """While it is running, the tests see the state of the container, but not what a fault has done to it."""
     id: str = field(default_factory=new_id)
     stopped: asyncio.Event = field(default_factory=asyncio.Event)
 

@@ -147,6 +147,8 @@ class ResourceRoutes:
         kind = _kind_of(request)
         host, real = await self._find(kind, term)
         if key_of(self._state, kind, real["Name"]):
+            if kind == "volumes":
+                self._state.note("your tests remove volumes, which Shoal empties only between their runs")
             return Response(204)
         return await self._hosts.send(host, request)
 

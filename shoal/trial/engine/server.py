@@ -78,7 +78,7 @@ class ProjectEngine:
         await self._send_to_own_containers("POST", "/pause" if is_paused else "/unpause")
 
     async def end_run(self) -> None:
-        """End all that a run of the tests has left, and show the next run a running project."""
+        """End the containers and execs of a run of the tests, and show the next run a running project."""
         state = self.state
         await self._signal_execs(signal.SIGKILL)
         await self._send_to_own_containers("DELETE", "", force="1", v="1")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -41,6 +42,8 @@ class TestRun:
     """What one run of the tests has done."""
 
     handles: Handles
+    began: float = field(default_factory=time.time)
+    """When the previous run has ended, in Unix seconds."""
     containers: dict[str, str] = field(default_factory=dict)
     """The host of each container that the tests have really created, by id."""
     awaited: dict[str, Mapping[str, Any]] = field(default_factory=dict)
@@ -64,9 +67,23 @@ class EngineState:
         self.home = next(iter(hosts.sockets))
         """The host of the tests' own containers, unless they must be elsewhere. No experiment hits it."""
         self.is_used = False
+        self.first_fault_at: float | None = None
+        """When the present containers have got their first fault, in Unix seconds."""
+        self.working_states: dict[str, Mapping[str, Any]] = {}
+        """The `State` with which the tests have last seen each container of the project work."""
         self.services_with_tests: set[str] = set()
         """The services in whose containers the tests have run a command."""
         self._notes: set[str] = set()
+
+    def hiding_faults(self, container: str, real: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Return the `State` that the tests see of a container of the project.
+
+        If Compose saw a fault, it would wait for its end or give up, and no test would meet the fault.
+        """
+        if real["Status"] == "running" and real.get("Health", {}).get("Status", "healthy") == "healthy":
+            self.working_states[container] = real
+        is_done = real["Status"] == "exited" and not real["ExitCode"]
+        return real if self.first_fault_at is None or is_done else self.working_states.get(container, real)
 
     def note(self, text: str) -> None:
         """Tell the user how a request has been served, in the result."""

@@ -76,7 +76,7 @@ def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclu
             yield RowFields({"silent_callers": seen.services})
         case records.TestsAway():
             what = f"whether the tests pass while {seen.service} is away"
-            yield NotTested(what, "they run there", kind=ANY_FAILURE)
+            yield NotTested(what, "they run a command there", kind=ANY_FAILURE)
         case records.KnownCause():
             yield from breakage.judge_known_cause(seen, case)
         case (

@@ -141,10 +141,10 @@ class Deployment:
             )
 
         first = new_runner(is_first=is_first)
-        services = RunningServices(run, first, new_runner)
+        services = RunningServices(run, first, new_runner, self.options.has_local_tests)
         testbed.undo_first.append(services.remove)
         try:
-            await services.start(self.options if is_first else None)
+            await services.start(self.options.tester if is_first else "")
         finally:
             self.add_notes(*first.notes)
         if copies := first.copies:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from shoal.cluster.testbed.compose_files import locate_project
 from shoal.scenario.compose.idle import ALL_PROFILES
 from shoal.scenario.compose.names import Model
 from shoal.scenario.compose.project import DeployableComposeProject
@@ -91,7 +92,7 @@ def describe_definition(
     definition: Definition, scenario: Scenario, project: DeployableComposeProject
 ) -> Iterator[str]:
     """Yield the notes on a project that the tests have defined."""
-    files = ", ".join(map(os.path.relpath, definition.files))
+    files = ", ".join(map(os.path.relpath, locate_project(definition.files).compose_files))
     yield f"the project is as your tests start it, from {files}: {', '.join(project.model['services'])}"
     for name in sorted(definition.own_services):
         yield f"{name} ends by itself when your tests start it, so it counts as a part of them"

@@ -8,12 +8,12 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from shoal.cluster.testbed.compose.runner import ComposeProjectRunner
-from shoal.scenario.compose.idle import may_end
+from shoal.scenario.compose.idle import dependents_of
+from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.set_up import set_up
 from shoal.scenario.play.run import Run
 from shoal.scenario.worlds.testbed import StepFailed
 from shoal.trial.live.tests_service import start_with_tests_service
-from shoal.trial.options import TryCommandOptions
 from shoal.trial.stage.stage import ExperimentsStopped
 from shoal.trial.stage.start_logs import describe_containers
 
@@ -26,21 +26,37 @@ class RunningServices:
     runner: ComposeProjectRunner
     new_runner: Callable[[], ComposeProjectRunner]
     """Returns a runner for another start, which builds nothing."""
+    has_local_tests: bool
     _postponed: list[str] = field(default_factory=list)
 
-    async def start(self, options: TryCommandOptions | None) -> None:
-        """Create the networks and start the services. Only the very first start gets the ``options``."""
-        project = self.runner.project
-        start = partial(start_with_tests_service, self.runner, options.tester if options else "")
-        if options and options.has_local_tests:
-            # The tests may start such a service themselves, and may first prepare what it needs.
-            self._postponed = [name for name in project.model["services"] if may_end(project.model, name)]
-            start = partial(self.runner.build_and_start_services, may_fail=self._postponed)
+    async def start(self, tester: str) -> None:
+        """Create the networks and start the services. ``tester`` may turn out to be idle."""
+        start = partial(start_with_tests_service, self.runner, tester)
         async with self._explaining_failure():
-            await set_up(self.run.scenario, self.run.testbed, self.run.docker, start)
+            await set_up(
+                self.run.scenario,
+                self.run.testbed,
+                self.run.docker,
+                self._start_all if self.has_local_tests else start,
+            )
+
+    async def _start_all(self, docker: DockerClient) -> None:
+        """Let tests on this machine run even if a service fails that no other service needs.
+
+        They may prepare what it lacks, and then start it themselves.
+        """
+        model = self.runner.project.model
+        last = [name for name in model["services"] if self.has_local_tests and not dependents_of(model, name)]
+        self._postponed = []
+        await self.runner.build_and_start_services(docker, may_fail=last)
+        for name in last:
+            try:
+                await self.runner.wait_for_service(docker, name, ends=False)
+            except StepFailed:
+                self._postponed.append(name)
 
     async def check_postponed(self) -> None:
-        """Check the start of the services that the first run of the tests has not claimed."""
+        """Check the start of the services that had failed before the first run of the tests."""
         async with self._explaining_failure():
             for name in self._postponed:
                 await self.runner.wait_for_service(self.run.docker, name, ends=False)
@@ -54,7 +70,7 @@ class RunningServices:
             raise ExperimentsStopped(f"the project cannot get fresh data: {problems[0]}")
         self.runner = self.new_runner()
         async with self._explaining_failure():
-            await self.runner.build_and_start_services(self.run.docker)
+            await self._start_all(self.run.docker)
         await self.run.recovery.wait_for_propagation()
 
     async def remove(self) -> list[str]:
@@ -64,7 +80,8 @@ class RunningServices:
     @asynccontextmanager
     async def _explaining_failure(self) -> AsyncIterator[None]:
         try:
-            yield
+            with self.runner.excusing_own_trouble():
+                yield
         except StepFailed as error:
             logs = await describe_containers(self.run)
             raise ExperimentsStopped(f"the project does not start: {error}", logs=logs) from None

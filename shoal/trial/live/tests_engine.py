@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
@@ -55,6 +56,10 @@ class LiveTestsEngine:
 
     async def set_paused(self, *, is_paused: bool) -> None:
         await self.engine.set_paused(is_paused=is_paused)
+
+    def set_faulted(self, *, has_fault: bool) -> None:
+        state = self.engine.state
+        state.first_fault_at = (state.first_fault_at or time.time()) if has_fault else None
 
     def fix_project(self) -> None:
         self.engine.state.settings.declarations.is_fixed = True

@@ -32,6 +32,8 @@ async def renew_used_data(stage: Stage) -> None:
     stage.renewed_at.append(stage.now())
     await stage.renew()
     stage.has_used_data = False
+    if stage.engine:
+        stage.engine.set_faulted(has_fault=False)
     ports = {flow.callee: flow.port for flow in stage.calls.connections() if flow.is_accepted}
     deadline = stage.now() + LISTEN_S
     for name, addresses in (await stage.addresses()).items():

@@ -73,6 +73,9 @@ class TestsEngine(Protocol):
     async def set_paused(self, *, is_paused: bool) -> None:
         """Stop or continue the tests that run in containers."""
 
+    def set_faulted(self, *, has_fault: bool) -> None:
+        """Note that the containers get a fault, or that they are new."""
+
     def fix_project(self) -> None:
         """From now on, refuse requests that would need another project."""
 
@@ -152,6 +155,8 @@ class Stage:
 
     async def execute_step(self, step: model.AnyStep) -> str:
         """Execute a step on all its targets at once, and return its id. Raises Inconclusive if it fails."""
+        if self.engine:
+            self.engine.set_faulted(has_fault=True)
         step = structs.replace(step, id=f"try-{next(_fault_numbers)}")
         steps = split_by_target(step, self.run.testbed.node_names(), random.Random(0))
         numbered = {next(self._numbers): single for single in steps}

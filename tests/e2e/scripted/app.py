@@ -1,12 +1,14 @@
 """A store of notes, a front end for it, and their tests. The first argument chooses the part."""
 
 import os
+import socket
 import sys
+import threading
 import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.request import urlopen
 
-notes = []
+notes, has_given_up = [], threading.Event()
 
 
 def store(note):
@@ -15,9 +17,14 @@ def store(note):
 
 
 def web(note):
+    if has_given_up.is_set():
+        raise OSError
     try:
         return urlopen("http://store:8000/notes", note, timeout=1).read()
-    except OSError:
+    except OSError as error:
+        is_away = isinstance(getattr(error, "reason", None), ConnectionRefusedError | socket.gaierror)
+        if is_away and os.environ.get("BUG") == "gives-up":
+            has_given_up.set()
         if note and os.environ.get("BUG") == "hides-errors":
             return b"saved"
         raise

@@ -7,7 +7,8 @@ import dataclasses
 import json
 import subprocess
 import warnings
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -157,7 +158,7 @@ class ComposeProjectRunner:
         project = self.project
         for warning in project.compatibility_warnings():
             self._warn(warning)
-        try:
+        with self.excusing_own_trouble():
             await self._prepare_hosts()
             for name, service in project.services_in_dependency_order.items():
                 for other, how in service.get("depends_on", {}).items():
@@ -172,6 +173,12 @@ class ComposeProjectRunner:
             for name in project.services_in_dependency_order:
                 if name not in unchecked:
                     await self.wait_for_service(docker, name, ends=False)
+
+    @contextmanager
+    def excusing_own_trouble(self) -> Iterator[None]:
+        """Turn a failed start into Unsupported if Shoal may have caused it."""
+        try:
+            yield
         except ProjectStartFailed as error:
             self._testbed.crash_logs.scan_new_lines()
             if troubles := self._testbed.crash_logs.troubles:  # the project may be right
