@@ -24,11 +24,9 @@ class LinkTraffic(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class DelayTotals(msgspec.Struct, frozen=True, kw_only=True):
-    """Sums over the packets that faults and links have delayed.
+    """Sums over the packets that faults and links have delayed. Only the sum over all nodes has true means."""
 
-    One node may delay a packet, and another node deliver it. So only the sum over all nodes has true means.
-    """
-
+    # One node may delay a packet, and another node deliver it.
     delay_s: float = 0.0
     """The sum of the delays that were asked for."""
     delivered: int = 0
