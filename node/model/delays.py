@@ -24,7 +24,7 @@ class LinkTraffic(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class DelayTotals(msgspec.Struct, frozen=True, kw_only=True):
-    """Sums over the packets that faults and links have delayed. Only the sum over all nodes has true means."""
+    """Sums over the packets that faults and links have delayed. True means need the sum over all nodes."""
 
     # One node may delay a packet, and another node deliver it.
     delay_s: float = 0.0
