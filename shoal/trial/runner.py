@@ -37,6 +37,11 @@ from shoal.trial.stage.stage import ExperimentsStopped, Inconclusive, Stage
 from shoal.trial.stage.turns import Turns
 from shoal.trial.worker import CopyWorker
 
+WITHOUT_PLUGINS = (
+    "the tests fail with Shoal's plugins for pytest and Node.js, so they ran without: each experiment ran "
+    "all tests, and Shoal saw no request to an application inside them"
+)
+
 
 class ExperimentRunner:
     """Plans and runs the experiments of `shoal try`. Even after an interrupt, ``recorder`` has a result."""
@@ -88,7 +93,10 @@ class ExperimentRunner:
             )
         run_tests = partial(stage.run_tests, tests, RUN_S_MAX)
         first = await wait_until_tests_pass(stage, run_tests, options, say)
+        has_had_plugins = stage.plugins is not None
         baseline = await measure_baseline(stage, tests, first)
+        if has_had_plugins and not baseline.has_plugins:
+            self.recorder.add_notes(WITHOUT_PLUGINS)
         if stage.engine:
             stage.engine.fix_project()
         if baseline.run_on_used_data:
@@ -102,7 +110,7 @@ class ExperimentRunner:
         schedule = Schedule(experiments, baseline.took_s, options.outage_s, selections.expected_s)
         self._progress.on_planned(
             len(experiments),
-            sum(bool(selections.candidates(one)) for one in experiments),
+            sum(any(selections.candidates(one)) for one in experiments),
             schedule.pending_s(),
         )
         shared = Shared(

@@ -162,7 +162,8 @@ class CallLog:
             key: followed for key, followed in self._followed.items() if followed.connection not in evicted
         }
 
-    def _add_call(self, call: Call) -> None:
+    def add_call(self, call: Call) -> None:
+        """Add a call at the place of its beginning."""
         insort(self._calls, call, key=_began)
         if len(self._calls) > CALLS_MAX:
             self._lost_until = max(self._lost_until, self._calls[CALLS_MAX // 10 - 1].began)
@@ -176,7 +177,7 @@ class CallLog:
             call.is_effect_unknown = event.is_effect_unknown
             call.key_digest, call.lifetime_s = event.key_digest, event.lifetime_s
             followed.latest = event.number, call
-            self._add_call(call)
+            self.add_call(call)
             if followed.is_callee_done:
                 _give_up(call, at, is_by_caller=False)
             if len(calls) > UNFINISHED_MAX:
@@ -184,7 +185,7 @@ class CallLog:
         elif isinstance(event, events.Pushed):
             call = Call(connection=followed.connection, kind="", began=at, is_push=True, outcome="ok")
             call.ended, call.answered, call.reply_size, call.reply_digest = at, at, event.size, event.digest
-            self._add_call(call)
+            self.add_call(call)
         elif event.number in calls:
             _update_call(calls[event.number], event, at)
             if isinstance(event, events.ReplyEnded):

@@ -305,7 +305,9 @@ class ContainerRoutes:
         if handle and is_attached:
             shown = await self._hosts.get(host, f"/containers/{handle.container}/json")
             inherited = shown["Config"]["Env"] if shown else ()
-            body["Env"] = environment_of_tests(state, body.get("Env") or (), inherited or ())
+            body["Env"] = environment_of_tests(
+                state, body.get("Env") or (), inherited or (), handle.container
+            )
             state.services_with_tests.add(handle.service)
         answer = await self._hosts.send(host, with_body(request, body))
         if created := json_of(answer):

@@ -26,9 +26,14 @@ _ON_EVERY_HOST = ("", "default", "bridge", "none")
 RESTARTING = "Shoal starts the project again, as your tests need it"
 
 
-def environment_of_tests(state: EngineState, own: Sequence[str], inherited: Sequence[str]) -> list[str]:
-    """Return the variables of a process of the tests, which would have ``inherited`` and then ``own``."""
-    added = {**state.settings.variables_for([*inherited, *own]), OUTSIDE_VARIABLE: OUTSIDE_VALUE}
+def environment_of_tests(
+    state: EngineState, own: Sequence[str], inherited: Sequence[str], container: str = ""
+) -> list[str]:
+    """Return the variables of a process of the tests, which would have ``inherited`` and then ``own``.
+
+    It runs in the ``container`` of a service, or with "" in a container of the tests.
+    """
+    added = {**state.settings.variables_for([*inherited, *own], container), OUTSIDE_VARIABLE: OUTSIDE_VALUE}
     kept = [entry for entry in own if entry.partition("=")[0] not in added]
     return [*kept, *(f"{name}={value}" for name, value in added.items())]
 

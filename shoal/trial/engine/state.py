@@ -31,8 +31,8 @@ class EngineSettings:
     add_notes: Callable[..., None]
     take_image: Callable[[str, str], None]
     """Brings an image from the user's own engine to a host, if that engine has it. It blocks."""
-    variables_for: Callable[[Sequence[str]], Mapping[str, str]] = lambda _: {}
-    """Returns further variables for a process of the tests, which has this environment so far."""
+    variables_for: Callable[[Sequence[str], str], Mapping[str, str]] = lambda *_: {}
+    """Returns further variables for a process of the tests, given its environment and service container."""
     mounts: Sequence[Mapping[str, Any]] = ()
     """Further mounts for the containers of the tests."""
 

@@ -52,6 +52,8 @@ class FaultFreeBaseline:
     """The links whose open connections may have a state."""
     testers: tuple[str, ...] = (TESTS,)
     """The callers that stand for the tests."""
+    has_plugins: bool = False
+    """Whether the tests run with Shoal's plugins."""
     services_with_tests: frozenset[str] = frozenset()
     """What `Stage.services_with_tests` held after these runs."""
     unreached: frozenset[str] = frozenset()
@@ -71,8 +73,14 @@ class FaultFreeBaseline:
             if site.link.caller in self.testers and site.link.callee not in self.usual.fronts
             if not site.is_fixture
         ]
-        has_application = "" in self.tests and (self.unreached or not all(site.traits.is_web for site in own))
+        is_plain = all(site.traits.is_web and not site.parent for site in own)
+        has_application = "" in self.tests and (self.unreached or not is_plain)
         return sorted({site.link.callee for site in own}) if has_application else []
+
+    @cached_property
+    def can_work_outlast_tests(self) -> bool:
+        """Whether any service calls another, and so may repair something after the tests have ended."""
+        return any(link.caller not in self.testers for link in self.links)
 
     @cached_property
     def fetches(self) -> list[CallSite]:

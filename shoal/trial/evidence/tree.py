@@ -29,7 +29,7 @@ class CallTree:
                 self._parents[call] = requests[-1]
             if caller in last_write:
                 self._last_writes[call] = last_write[caller]
-            if callee and is_work(call):
+            if call.callee and is_work(call):
                 served[callee].append(call)
                 if call.may_write:
                     last_write[callee] = call

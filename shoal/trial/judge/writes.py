@@ -115,13 +115,19 @@ def _judge_false_success(seen: WriteFailed, case: Case) -> Conclusion:
         remedy=CONFIRM_REMEDY if site.is_one_way else "",
         evidence=(
             f"{caller} answered {case.usual.kind_of(request)} with {request.status or 'success'} "
-            f"in 2 of 2 tries. The {call} had not arrived {case.options.settle_s:g} s after the fault.",
+            f"in 2 of 2 tries. The {call} did not arrive {_watched_period(case)}.",
             f"Control: the tests passed in between, when the {call} arrived.",
         ),
         calls=case.shown_calls(second.run),
         control_calls=case.shown_calls(control),
     )
     return Confirmed(finding, second.run, doubt=second.run.doubt)
+
+
+def _watched_period(case: Case) -> str:
+    if case.baseline.can_work_outlast_tests:
+        return f"in the next {case.options.settle_s:g} s"
+    return "before the tests ended"
 
 
 def judge_hidden_error(seen: ErrorHidden, case: Case) -> Conclusion:
@@ -151,7 +157,7 @@ def _judge_half_done(aftermath: Aftermath, case: Case) -> Conclusion:
         because = f"Shoal cannot tell whether the {case.usual.kind_of(later)} that followed repairs that"
         return NotTested(what, because, kind="half-done")
     evidence = [
-        f"Shoal made that {missing} fail. In the next {case.options.settle_s:g} s, it saw no repetition, "
+        f"Shoal made that {missing} fail. It saw no repetition {_watched_period(case)}, "
         "and no write that undoes the first."
     ]
     unclear = [name for name, source in ((earlier, staying), (missing, site)) if source.is_effect_unknown]

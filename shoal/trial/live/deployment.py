@@ -30,7 +30,7 @@ from shoal.trial.live.tests_engine import LiveTestsEngine, engine_for_tests, tak
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.layout import published_ports, services_by_container
 from shoal.trial.result import TESTS
-from shoal.trial.stage.pytest_link import PytestLink, temporary_pytest_link
+from shoal.trial.stage.plugins.link import PluginLink, temporary_plugin_link
 from shoal.trial.stage.stage import REAL_FOLDERS, Stage, TestsPlace
 
 
@@ -99,8 +99,8 @@ class Deployment:
                 await run.start_observers_and_traffic(snapshot_every_s=IDLE_PAUSE_S, records_outages=False)
                 stage = Stage(run, calls, self.project, self.options, self.tests_place)
                 stage.renew = services.renew
-                with temporary_pytest_link(self.tests_place.root) as stage.pytest:
-                    async with self._serving_tests(stage, services, stage.pytest):
+                with temporary_plugin_link(self.tests_place.root) as stage.plugins:
+                    async with self._serving_tests(stage, services, stage.plugins):
                         yield stage
             finally:
                 await follower.close()
@@ -108,7 +108,7 @@ class Deployment:
 
     @asynccontextmanager
     async def _serving_tests(
-        self, stage: Stage, services: RunningServices, pytest: PytestLink
+        self, stage: Stage, services: RunningServices, plugins: PluginLink
     ) -> AsyncIterator[None]:
         """Lead the Docker clients of tests on this machine to the project."""
         if self.declarations is None:
@@ -119,8 +119,8 @@ class Deployment:
             deployed=services.runner.project,
             declarations=self.declarations,
             add_notes=self.add_notes,
-            variables_for=pytest.container_variables,
-            mounts=pytest.container_mounts,
+            variables_for=plugins.container_variables,
+            mounts=plugins.container_mounts,
             take_image=partial(
                 take_local_image, self.cluster, self.add_notes, local_images=self.local_images
             ),

@@ -178,9 +178,9 @@ class _Planner:
         self._add_unread_writes(link, [site for site in sites if site.is_write and not site.kind])
         self._add_reads_and_holds(link, sites)
         is_inside = link.caller in self._testers and link.callee in self._baseline.stores_of_tests
-        if is_inside and any(site.is_write for site in sites):
+        if is_inside and any(site.is_write and not site.parent for site in sites):
             what = f"what the application inside the tests leaves half done in {link.callee}"
-            self._leave_out(what, "Shoal does not see its requests")
+            self._leave_out(what, "Shoal sees no request for some of its writes")
         if link.caller == TESTS:
             if link.callee in self._baseline.stores_of_tests:
                 what = f"the timeout of {TESTS} for connecting to {link.callee}"
@@ -199,7 +199,8 @@ class _Planner:
         if link.callee in self._baseline.usual.fronts:
             return []
         own = [site for site in sites if not site.is_fixture or self._options.replayed is not None]
-        if sites and not own:
+        has_timeline = bool(self._baseline.usual.runs[-1].timeline.tests)
+        if len(own) < len(sites) and not (own and has_timeline):
             self._leave_out(
                 f"the tests' own calls to {link.callee}",
                 "Shoal takes them for fixtures, which prepare or check data",

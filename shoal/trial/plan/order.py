@@ -41,8 +41,8 @@ def _may_show_wrong_data(experiment: Experiment, testers: Collection[str]) -> bo
     if (site := experiment.site) is None:
         return False
     if experiment.method is Method.LOSE_REPLY:
-        # Inside the tests, no request tells the places of a kind apart, so they are often the same code.
-        return site.number == 1 or experiment.caller not in testers
+        # Where no request tells the places of a kind apart, they are often the same code.
+        return site.number == 1 or bool(site.parent) or experiment.caller not in testers
     if experiment.method is Method.CUT_REPLY:
         return site.serves_write
     return experiment.method in _FAILED_CALLS and site.is_write and bool(site.parent)

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 
+from shoal.trial.evidence.sites import CallSite
 from shoal.trial.plan.experiment import BESIDE_WAITS, Experiment, Method
+from shoal.trial.result import TESTS
 
 FIRST_COPY = 1
 """The number of the copy that is spread over several hosts, and whose tests use the real folders."""
@@ -52,6 +54,7 @@ class Schedule:
         """The copies that hold replies. The waits of a copy overlap, so the others do something else."""
         self._repeated: set[Experiment] = set()
         """The experiments that further copies have left to the first copy."""
+        self._urgent: set[Experiment] = set()
         self._pooled = {other.service for other in experiments if other.method is Method.QUIET_RESTART}
         """The servers to which callers keep connections open."""
         self.copies = {FIRST_COPY}
@@ -89,6 +92,13 @@ class Schedule:
         """Make an experiment pending again."""
         self.finish(experiment)
         self.pending.append(experiment)
+        self._sort_pending()
+
+    def bring_forward(self, site: CallSite) -> None:
+        """Let the first copy make the failures of a site's calls next, because they may show wrong data."""
+        self._urgent.update(
+            other for other in self.pending if _lesson_for(other) == (Method.LOSE_REPLY, site)
+        )
         self._sort_pending()
 
     def has_long_repeat(self) -> bool:
@@ -155,10 +165,13 @@ class Schedule:
         return max(*rests_s, (self.pending_s() + max(rests_s)) / len(self.copies))
 
     def _sort_pending(self) -> None:
-        self.pending.sort(key=lambda other: (other not in self._repeated, self._positions.get(other, 0)))
+        first = self._repeated | self._urgent
+        self.pending.sort(key=lambda other: (other not in first, self._positions.get(other, 0)))
 
     def _fits(self, experiment: Experiment, copy: int) -> bool:
-        if experiment.method is Method.LOSE_HOST or experiment in self._repeated:
+        # A view could only make the tests wait once more: how long they wait counts only in the real folders.
+        is_wait_of_tests = experiment.method in HOLDS and experiment.caller == TESTS
+        if experiment.method is Method.LOSE_HOST or experiment in self._repeated or is_wait_of_tests:
             return copy == FIRST_COPY
         return self._owners.get(_series_of(experiment), copy) == copy
 
@@ -173,6 +186,8 @@ class Schedule:
             return 5, 0
         if experiment in self._repeated or _series_of(experiment) in self._owners:
             return 0, 0
+        if experiment in self._urgent:  # only the first copy can confirm what it finds
+            return (0, 0) if copy == FIRST_COPY else (4, 0)
         if method is Method.NEW_ADDRESS and self._awaits_kill(experiment.services):
             return 4, 0  # after a breakage, it would only wait for the result of that kill
         # These often find errors, whose confirmation takes long, and only the first copy can do that.

@@ -1,4 +1,4 @@
-"""Finds out whether an application inside the tests reports success for a write that it has not made."""
+"""Finds out whether an application inside the tests hides a failed write, where Shoal sees no request."""
 
 from __future__ import annotations
 
@@ -13,7 +13,9 @@ def may_hide_error(trial: Trial, lost_reply: FaultedRun) -> bool:
     """Return whether an application inside the tests has gone on as if it had got a write's reply."""
     site, baseline = trial.site, trial.baseline
     is_inside = site.link.caller in baseline.testers and site.link.callee in baseline.stores_of_tests
-    return is_inside and bool(site.kind) and has_ignored_error(lost_reply, site, trial.usual)
+    return (
+        is_inside and bool(site.kind) and not site.parent and has_ignored_error(lost_reply, site, trial.usual)
+    )
 
 
 async def examine_hidden_error(trial: Trial) -> None:

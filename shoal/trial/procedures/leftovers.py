@@ -7,6 +7,7 @@ from shoal.node.calls.kinds import matches_kind
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep, LoseRequestStep
 from shoal.trial.evidence.breakage import failure_signature
+from shoal.trial.evidence.inner_requests import is_inner_request
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.plan.experiment import Method
@@ -30,7 +31,11 @@ async def interrupt_tests_harmlessly(trial: Trial) -> None:
         return
     trial.shared.say("Checking whether the tests fail on their own leftovers")
     testers, signatures = trial.stage.testers, set()
-    writes = [site for site in trial.usual.sites if site.link.caller in testers and site.is_write]
+    writes = [
+        site
+        for site in trial.usual.sites
+        if site.is_write and site.link.caller in testers and not (site.parent or site.link.callee in testers)
+    ]
     for site in writes[1:][-INTERRUPTIONS_MAX:]:
         control = await _interrupt_tests(trial, LoseRequestStep(**trial.scope_of(site)))
         if control is not None and control.later.problem:
@@ -48,6 +53,8 @@ async def make_damage_controls(trial: Trial, faulted: FaultedRun) -> list[Damage
     run, _, hit = faulted
     request = run.tree.root_of(hit)
     steps: list[model.AnyStep] = []
+    if is_inner_request(request):
+        return []  # no fault reaches it
     if trial.site.is_awaited and request in run.requests:
         link, kind = trial.usual.key_of(request)
         before = [other for other in run.requests if other.began < request.began and link_of(other) == link]

@@ -10,7 +10,7 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep, LoseRequestStep
 from shoal.trial.evidence.answers import last_attempts
 from shoal.trial.evidence.jobs import count_marks
-from shoal.trial.evidence.retries import fails_without_retry, retry_with_claim
+from shoal.trial.evidence.retries import fails_without_retry, repetitions_of, retry_with_claim
 from shoal.trial.evidence.runs import FaultedRun
 from shoal.trial.judge.repetitions import kind_of_repetition, place_of_repetition
 from shoal.trial.procedures.exits import services_that_exited
@@ -32,10 +32,19 @@ async def lose_reply(trial: Trial) -> None:
     is_repeated = len(last_attempts(first.run, trial.usual)) < len(first.run.requests)
     if fails_without_retry(first, trial.site, trial.usual) and not is_repeated:
         trial.shared.reports_errors.add(trial.site)
+    elif _has_swallowed_error(first, trial):
+        trial.shared.schedule.bring_forward(trial.site)
     if may_hide_error(trial, first):
         await examine_hidden_error(trial)
     else:
         await examine_retry(trial, first, step, LoseRequestStep(times=1, **scope))
+
+
+def _has_swallowed_error(faulted: FaultedRun, trial: Trial) -> bool:
+    """Return whether a request has succeeded, although it has not repeated a write whose reply was lost."""
+    request = trial.site.request_behind(faulted.hit, faulted.run.tree)
+    has_succeeded = request is not None and request.outcome == "ok"
+    return has_succeeded and not repetitions_of(faulted.hit, faulted.run.tree, trial.usual)
 
 
 async def examine_retry(

@@ -107,7 +107,7 @@ async def _recover_at_once(trial: Trial) -> None:
 
 def _may_have_failed_on_leftovers(trial: Trial) -> bool:
     """Return whether a test has gone on reading after its broken write, on the data of a failed run."""
-    if trial.faulted is None:
+    if trial.faulted is None or trial.site.parent:  # the answer to its request has shown the error
         return False
     run, _, hit = trial.faulted
     telling = (other for other in trial.stage.runs if other.problem or other.only in ((), run.only))

@@ -66,14 +66,19 @@ class Screening:
     async def _find_selection(self, experiment: Experiment) -> Selection | None:
         usual, runs = self._shared.baseline.usual, self._selections.runs
         whole = usual.runs[-1]
+        has_slow_fixtures = False
         for tests in self._selections.candidates(experiment):
+            if tests and has_slow_fixtures:
+                continue
             if tests not in runs:
                 await self._begin_selections()
                 runs[tests] = await self._run_twice_on_error(tests)
             if (run := runs[tests]).problem:
                 continue
-            if not is_worth_selecting(sum(test.ended - test.began for test in run.timeline.tests), whole):
-                break  # it has got the slow fixtures of the others
+            took_s = sum(test.ended - test.began for test in run.timeline.tests)
+            if tests and not is_worth_selecting(took_s, whole):
+                has_slow_fixtures = True
+                continue
             assert experiment.site is not None
             if selection := select_for(experiment.site, usual, run):
                 await self._begin_selections()

@@ -275,6 +275,8 @@ class Trial:
             hits = run.hits_of(fault)
             if self.selection and not (hits and self._has_reported_error(self.selection, run, hits[0])):
                 raise NeedsAllTests  # any test may notice what the application has made of the fault
+            if hits and self._is_inner_site and not self._serves_usual_request(hits[0], run):
+                raise NotMade("the tests make their calls in another order in each run")
             if hits and (self._is_at_site(hits[0]) or (run.problem and not self.site.is_in_job)):
                 self.faulted = FaultedRun(run, fault, hits[0])
                 return self.faulted
@@ -282,9 +284,24 @@ class Trial:
                 break
         raise self.missed_call()
 
+    @property
+    def _is_inner_site(self) -> bool:
+        """Whether the site's calls are made for a request to an application inside the tests."""
+        return bool(self.site.parent) and self.site.link.caller in self.baseline.testers
+
+    def _serves_usual_request(self, hit: Call, run: UserTestsResult) -> bool:
+        """Return False if a fault has hit a fixture or another request. They all share the site's link."""
+        request = run.tree.parent_of(hit)
+        if request is None:  # tests that end during a request do not report it
+            return bool(run.problem) and all(other.began <= hit.began for other in run.requests)
+        return self.usual.kind_of(request) == self.site.parent
+
     def _has_reported_error(self, selection: Selection, run: UserTestsResult, hit: Call) -> bool:
         """Return whether a fault has hit the site's call, and the selected tests have failed on an error."""
-        has_error = any(map(self.usual.is_in_trouble, last_attempts(run, self.usual)))
+        requests = last_attempts(run, self.usual)
+        if self._is_inner_site:  # other requests may fail on what an earlier selection has left
+            requests = [request for request in requests if request is run.tree.parent_of(hit)]
+        has_error = any(map(self.usual.is_in_trouble, requests))
         return bool(run.problem) and has_error and selection.is_target(hit, self.site, run)
 
     async def _inject_after_job_is_taken(self, step: model.AnyStep) -> str:

@@ -196,16 +196,14 @@ class ProjectCopy:
     async def _run_and_check_tests(
         self, without: Collection[str], extra_s: float, only: tuple[str, ...]
     ) -> UserTestsResult:
-        stage, usual = self.stage, self.shared.baseline.usual
-        limit_s = GRACE_S + SLOWDOWN * self.shared.baseline.took_s + extra_s
+        stage, baseline, usual = self.stage, self.shared.baseline, self.shared.baseline.usual
+        limit_s = GRACE_S + SLOWDOWN * baseline.took_s + extra_s
         await self.wait_for_turn()
         try:
-            tests = self.shared.baseline.tests
-            run = await (
-                stage.run_timed_tests(tests, limit_s, only)
-                if only
-                else stage.run_tests(tests, limit_s, without)
-            )
+            if baseline.has_plugins:
+                run = await stage.run_with_plugins(baseline.tests, limit_s, without, only)
+            else:
+                run = await stage.run_tests(baseline.tests, limit_s, without)
         finally:
             self.shared.turns.end_run(self.number)
         if run.problem:

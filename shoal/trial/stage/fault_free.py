@@ -147,6 +147,7 @@ async def measure_baseline(stage: Stage, tests: Tests, first: UserTestsResult) -
         ),
         run_on_used_data=on_used_data,
         testers=stage.testers,
+        has_plugins=stage.plugins is not None,
         services_with_tests=frozenset(stage.services_with_tests),
         unreached=frozenset(_visible_services(stage, jobs) - reached),
     )
@@ -162,8 +163,11 @@ def _visible_services(stage: Stage, jobs: set[str]) -> set[str]:
 
 async def _repeat_tests(stage: Stage, tests: Tests) -> tuple[list[UserTestsResult], UserTestsResult | None]:
     """Return the usual runs, and the run on used data if the tests pass only on fresh data."""
-    run_tests = partial(stage.run_timed_tests, tests, RUN_S_MAX)
+    run_tests = partial(stage.run_with_plugins, tests, RUN_S_MAX)
     runs, on_used_data = [await run_tests()], None
+    if runs[0].problem and await _fails_only_with_plugins(stage, tests):
+        stage.plugins = None
+        runs = [await run_tests()]
     if runs[0].problem and await needs_fresh_data(stage, run_tests):
         on_used_data = stage.with_calls(runs[0])
         await renew_used_data(stage)
@@ -180,6 +184,13 @@ async def _repeat_tests(stage: Stage, tests: Tests) -> tuple[list[UserTestsResul
         f"they passed, and then failed in run {len(runs) + 1} ({runs[-1].problem})",
         runs[-1].output,
     )
+
+
+async def _fails_only_with_plugins(stage: Stage, tests: Tests) -> bool:
+    """After a pass without the plugins and a failure with them, return whether both happen again."""
+    if stage.plugins is None or "" not in tests or (await stage.run_tests(tests, RUN_S_MAX)).problem:
+        return False
+    return bool((await stage.run_with_plugins(tests, RUN_S_MAX)).problem)
 
 
 async def _watch_background(

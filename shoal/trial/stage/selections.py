@@ -27,7 +27,7 @@ class Selections:
         self._baseline, self._whole = baseline, baseline.usual.runs[-1]
         # Fresh data for each run would wipe out a fault's harm before the whole command could see it.
         self._is_allowed = not (options.all_tests or options.replayed or baseline.run_on_used_data)
-        self.runs: dict[tuple[str, ...], UserTestsResult] = {}
+        self.runs: dict[tuple[str, ...], UserTestsResult] = {(): self._whole}
         """The run without a fault of each selection that has been tried."""
         self.needing_all_tests: set[Experiment] = set()
         self.failed_checks = 0
@@ -37,7 +37,10 @@ class Selections:
         """How many more experiments on a link have needed all tests than have done without them."""
 
     def candidates(self, experiment: Experiment) -> list[tuple[str, ...]]:
-        """Return the selections that may do for an experiment, the smallest first."""
+        """Return the selections that may do for an experiment, the smallest first.
+
+        The empty selection stands for all tests. It saves an application inside them its run after the fault.
+        """
         site = experiment.site
         if not self._is_allowed or site is None or experiment.method not in METHODS:
             return []
@@ -48,6 +51,8 @@ class Selections:
             return []
         if site not in self._by_site:
             self._by_site[site] = list(candidates(site, self._whole))
+            if site.parent and site.link.caller in self._baseline.testers:
+                self._by_site[site].append(())
         return self._by_site[site]
 
     def note_attempt(self, experiment: Experiment, *, has_decided: bool) -> None:
@@ -57,4 +62,6 @@ class Selections:
     def expected_s(self, experiment: Experiment) -> float | None:
         """Return how long the runs of an experiment's selection take; None if it has none."""
         runs = RUNS - (experiment.caller in self._baseline.testers)
-        return next((runs * expected_s(tests, self._whole) for tests in self.candidates(experiment)), None)
+        for tests in self.candidates(experiment):
+            return runs * expected_s(tests, self._whole) if tests else self._baseline.took_s
+        return None

@@ -7,7 +7,7 @@ import itertools
 import json
 import random
 from collections import deque
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import replace
 from typing import Any, NamedTuple, Protocol, TypeVar
@@ -29,12 +29,18 @@ from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.targets import split_by_target
 from shoal.scenario.schema.values import Seconds
 from shoal.trial.evidence.baseline import Tests
+from shoal.trial.evidence.inner_requests import (
+    ServedRequest,
+    as_calls,
+    have_caused_calls,
+    without_inner_calls,
+)
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.records import OwnRestart
 from shoal.trial.result import TESTS
 from shoal.trial.stage.junit_files import JUnitFiles
-from shoal.trial.stage.pytest_link import PytestLink
+from shoal.trial.stage.plugins.link import PluginLink
 from shoal.trial.stage.runner_report import RunnerReport
 
 UNTIL_HEALED: dict[str, Any] = {"at": Seconds(), "lasts": Seconds(FAULT_S_MAX)}
@@ -121,7 +127,9 @@ class Stage:
         """The services in whose containers the tests run, so that the tests end and pause with them."""
         self._numbers = itertools.count()
         self.junit: JUnitFiles | None = None
-        self.pytest: PytestLink | None = None
+        self.plugins: PluginLink | None = None
+        self._has_inner_application = False
+        """Whether the tests were seen to call a service for a request that they serve themselves."""
         self.engine: TestsEngine | None = None
         self.renew: Callable[[], Awaitable[None]] | None = None
         """Replaces all containers and volumes of the project. It can raise ExperimentsStopped."""
@@ -261,30 +269,38 @@ class Stage:
         )
         return self.with_calls(result)
 
-    async def run_timed_tests(
-        self, tests: Tests, limit_s: float, only: tuple[str, ...] = ()
+    async def run_with_plugins(
+        self, tests: Tests, limit_s: float, without: Collection[str] = (), only: tuple[str, ...] = ()
     ) -> UserTestsResult:
-        """Run all tests, or ``only`` some, and learn when each one runs."""
-        if self.pytest is None or "" not in tests:
-            return await self.run_tests(tests, limit_s)
-        docker, containers, variables = (
-            self.run.docker,
-            self.containers_with_tests,
-            self.run.executor.exec_variables,
-        )
-        await self.pytest.begin_run(docker, containers, only)
-        variables.update(added := await self.pytest.variables_of_command(docker, tests[""].container))
-        run = await self.run_tests(tests, limit_s)
-        for name in added:
-            del variables[name]
+        """Run all tests, or ``only`` some. Learn when each one runs, and which requests stay inside them."""
+        if self.plugins is None or "" not in tests:
+            return await self.run_tests(tests, limit_s, without)
+        docker, variables = self.run.docker, self.run.executor.exec_variables
+        await self.plugins.begin_run(docker, self.containers_with_tests, only)
+        variables.update(added := await self.plugins.variables_of_command(docker, tests[""].container))
+        try:
+            run = await self.run_tests(tests, limit_s, without)
+        finally:
+            for name in added:
+                del variables[name]
         origin = asyncio.get_running_loop().time() - self.now()
-        return replace(run, only=only, timeline=await self.pytest.end_run(docker, containers, origin))
+        report = await self.plugins.end_run(docker, origin, has_passed=not run.problem)
+        self._log_inner_requests(report.requests, run)
+        return self.with_calls(replace(run, only=only, timeline=report.timeline))
+
+    def _log_inner_requests(self, served: Sequence[ServedRequest], run: UserTestsResult) -> None:
+        tester = next(iter(self.project.idle), TESTS)
+        container = "" if tester == TESTS else next(iter(self.project.containers_of(tester)))
+        requests = as_calls(served, tester, container)
+        self._has_inner_application |= bool(requests) and have_caused_calls(requests, run.requests)
+        for request in requests if self._has_inner_application else ():
+            self.calls.add_call(request)
 
     def with_calls(self, run: UserTestsResult, until: float = 0.0) -> UserTestsResult:
         """Return a run with the calls that the log has for it now, and with those ``until`` a later time."""
         calls = self.calls.calls_between(run.began, max(run.ended, until))
-        requests = [call for call in calls if is_work(call) and call.caller in self.testers]
-        return replace(run, calls=calls, requests=requests)
+        of_tests = [call for call in calls if is_work(call) and call.caller in self.testers]
+        return replace(run, calls=calls, requests=without_inner_calls(of_tests))
 
     async def _read_report(self, *, has_failed: bool) -> RunnerReport | None:
         try:

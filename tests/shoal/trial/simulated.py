@@ -37,7 +37,7 @@ from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.choice import plan_experiments
 from shoal.trial.plan.layout import scenario_for_compose_project, services_by_container
 from shoal.trial.result import TESTS
-from shoal.trial.stage.pytest_link import temporary_pytest_link
+from shoal.trial.stage.plugins.link import temporary_plugin_link
 from shoal.trial.stage.stage import REAL_FOLDERS, ExperimentsStopped, Stage, TestsPlace
 from tests.shoal.trial.suites import Suite, environment
 
@@ -234,7 +234,7 @@ class SimulatedProject:
             await run.start_observers_and_traffic(snapshot_every_s=15, records_outages=False)
             place = TestsPlace(("view",)) if has_view else REAL_FOLDERS
             stage = Stage(run, calls, project, self.options, place)
-            with temporary_pytest_link() if isinstance(self.tests, Suite) else nullcontext() as stage.pytest:
+            with temporary_plugin_link() if isinstance(self.tests, Suite) else nullcontext() as stage.plugins:
                 yield stage
         finally:
             await run.tasks.close()

@@ -6,7 +6,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from shoal.trial.stage.pytest_link import TIMES_FILE, VARIABLE
+from shoal.trial.stage.plugins.link import LOG_FILE, VARIABLE
 
 environment = ContextVar("environment")
 """The variables that Shoal has given the running command."""
@@ -39,8 +39,8 @@ class Suite:
             if not (failures and self.stops_at_first_failure):
                 times.append(await self._run_test(name, connect, failures))
         if VARIABLE in variables:
-            line = json.dumps({"began": began, "ended": now(), "tests": times})
-            _append_line(Path(variables["PYTHONPATH"].rpartition(":")[2], TIMES_FILE), line)
+            line = json.dumps({"type": "session", "began": began, "ended": now(), "tests": times})
+            _append_line(Path(variables["PYTHONPATH"].rpartition(":")[2], LOG_FILE), line)
         assert not failures, failures
 
     async def _run_test(self, name, connect, failures):

@@ -10,10 +10,10 @@ import time
 from pathlib import Path
 
 import pytest
+from shoal.trial.stage.pytest_link import parse_timeline, temporary_pytest_link
 
 from shoal.trial.live.views import Views
 from shoal.trial.stage import inside_pytest, pytest_link
-from shoal.trial.stage.pytest_link import parse_timeline, temporary_pytest_link
 from shoal.trial.stage.stage import REAL_FOLDERS
 
 TESTS = """

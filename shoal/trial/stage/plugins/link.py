@@ -1,0 +1,135 @@
+"""Brings Shoal's plugins to the pytest or Node.js in the user's command, and reads what they have seen.
+
+Only PYTHONPATH leads to the plugin for pytest, and an entry point there loads it. So a command that sets its
+own PYTHONPATH merely runs without the plugin, whereas a name in PYTEST_PLUGINS would make it fail.
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+import os
+import tempfile
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from shoal.scenario.docker.client import DockerClient, ok
+from shoal.trial.stage.plugins.reports import PluginReport, parse_report
+
+VARIABLE, LOG_FILE = "SHOAL_TRY_TESTS", "log"
+"""The plugins have the same names. They cannot be imported here, because Shoal does not need pytest."""
+MOUNTED = "/.shoal-try"
+"""The plugins' folder in a container that the tests create."""
+COPIED = "/dev/shm/shoal-try"  # noqa: S108 - every user can write there, even in a read-only container
+"""Their folder in a service's container."""
+BYTES_MAX = 16 << 20
+SILENT_PASSES_MAX = 2
+"""A service gets no more plugins once they have seen nothing in so many passes. Each run pays two execs."""
+_MODULE, _METADATA, _SCRIPT = "shoal_try_plugin", "shoal_try_plugin-1.dist-info", "shoal-try.cjs"
+_WRITE_FILES = f"""mkdir -p "$0/{_METADATA}" && cd "$0" || exit
+while [ $# -gt 0 ]; do printf %s "$2" >"$1" || exit; shift 2; done; chmod -R a+rX .; chmod 666 {LOG_FILE}"""
+
+
+@cache
+def _plugin_files() -> dict[str, str]:
+    return {
+        f"{_MODULE}.py": Path(__file__).with_name("in_pytest.py").read_text(),
+        f"{_METADATA}/METADATA": "Metadata-Version: 2.1\nName: shoal-try-plugin\nVersion: 1\n",
+        f"{_METADATA}/entry_points.txt": f"[pytest11]\nshoal_try = {_MODULE}\n",
+        "__pycache__": "",  # no folder, so that a container's user leaves no file that only she can remove
+        _SCRIPT: Path(__file__).with_name("in_node.js").read_text(),
+        LOG_FILE: "",
+    }
+
+
+@contextmanager
+def temporary_plugin_link(root: str = "/") -> Iterator[PluginLink]:
+    """Provide the plugins in a temporary folder, for tests that see the folder ``root`` as their `/`."""
+    parent = Path(root, os.path.realpath(tempfile.gettempdir()).lstrip("/"))
+    with tempfile.TemporaryDirectory(prefix="shoal-try-", dir=parent, ignore_cleanup_errors=True) as private:
+        folder = Path(private, "plugin")
+        (folder / _METADATA).mkdir(parents=True)
+        for name, text in _plugin_files().items():
+            (folder / name).write_text(text)
+        for path in (folder, *folder.rglob("*")):
+            path.chmod(0o755 if path.is_dir() else 0o666 if path.name == LOG_FILE else 0o644)
+        yield PluginLink(folder, f"/{folder.relative_to(root)}")
+
+
+class PluginLink:
+    """The plugins of one stage. They are in the tests' environment only from ``begin_run`` to ``end_run``."""
+
+    def __init__(self, folder: Path, path_for_tests: str) -> None:
+        self._log, self._path_for_tests = folder / LOG_FILE, path_for_tests
+        self._wanted: str | None = None
+        self._prepared: list[str] = []
+        """The containers of services that have the plugins in this run."""
+        self._silent_passes: Counter[str] = Counter()
+        self.container_mounts: Sequence[Mapping[str, Any]] = (
+            {"Type": "bind", "Source": path_for_tests, "Target": MOUNTED},
+        )
+        """The mounts for a container that the tests create, in the form of the Engine API."""
+
+    def container_variables(self, environment: Sequence[str], container: str = "") -> dict[str, str]:
+        """Return further variables for a process of the tests, given its NAME=VALUE so far.
+
+        It runs in the ``container`` of a service, or with "" in a container that the tests create.
+        """
+        if container and container not in self._prepared:
+            return {}
+        variables = dict(entry.partition("=")[::2] for entry in environment)
+        return self._variables(variables, COPIED if container else MOUNTED)
+
+    async def variables_of_command(self, docker: DockerClient, container: str) -> dict[str, str]:
+        """Return further variables for the user's command in a container, or with "" on this machine."""
+        if not container:
+            return self._variables(os.environ, self._path_for_tests)
+        if container not in self._prepared:
+            return {}
+        answer = await docker.send_container_request(container, "GET", "/json")
+        environment = json.loads(answer.text)["Config"]["Env"] if ok(answer) else None
+        return self.container_variables(environment or (), container)
+
+    def _variables(self, earlier: Mapping[str, str], folder: str) -> dict[str, str]:
+        if self._wanted is None:
+            return {}
+        # Compose can pass these variables on from this machine, and Node.js fails on a missing file.
+        node_options = earlier.get("NODE_OPTIONS", "").replace(_requiring(self._path_for_tests), "")
+        return {
+            "PYTHONPATH": ":".join(filter(None, (earlier.get("PYTHONPATH"), folder))),
+            "NODE_OPTIONS": f"{node_options} {_requiring(folder)}".strip(),
+            VARIABLE: self._wanted,
+        }
+
+    async def begin_run(self, docker: DockerClient, containers: Sequence[str], only: Sequence[str]) -> None:
+        """Have pytest run only some tests, or with none all. It may run in these containers of services."""
+        self._wanted, self._prepared = json.dumps(list(only)), []
+        with suppress(OSError):  # the tests may have emptied the temporary folder
+            self._log.write_bytes(b"")
+        command = "sh", "-c", _WRITE_FILES, COPIED, *itertools.chain(*_plugin_files().items())
+        for container in containers:
+            is_worth_it = self._silent_passes[container] < SILENT_PASSES_MAX
+            if is_worth_it and (await docker.execute(container, command, is_own=True)).code == 0:
+                self._prepared.append(container)
+
+    async def end_run(self, docker: DockerClient, origin: float, *, has_passed: bool) -> PluginReport:
+        """Return what the plugins have seen, in seconds since ``origin`` on the machine's monotonic clock."""
+        self._wanted, lines = None, []
+        with suppress(OSError), self._log.open("rb") as file:
+            lines += file.read(BYTES_MAX).splitlines()
+        for container in self._prepared:
+            command = "head", "-c", str(BYTES_MAX), f"{COPIED}/{LOG_FILE}"
+            if (outcome := await docker.execute(container, command, is_own=True)).code == 0:
+                lines += outcome.streams[0].encode(errors="replace").splitlines()
+                self._silent_passes[container] += has_passed and not outcome.streams[0]
+        return parse_report(lines, origin)
+
+
+def _requiring(folder: str) -> str:
+    """Return the option that loads the plugin into Node.js, which knows quotes only since version 12."""
+    path = f"{folder}/{_SCRIPT}"
+    return f"--require {json.dumps(path, ensure_ascii=False) if ' ' in path else path}"
