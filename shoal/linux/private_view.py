@@ -32,7 +32,7 @@ class Layout(NamedTuple):
 
     working_directory: str
     copies: dict[str, str]
-    """For some folders, the copy that takes their place."""
+    """For some folders, the copy that takes their place. A folder that is its own copy stays as it is."""
     overlaid: list[str]
     scratch: str
     """The folder for the changes of the overlays."""

@@ -41,6 +41,11 @@ async def measure_idle_cores() -> float:
     return idle_cores
 
 
+def used_cpu_s() -> float:
+    """Return how long the cores that this process may use have worked, since an arbitrary moment."""
+    return len(os.sched_getaffinity(0)) * time.monotonic() - _idle_s()
+
+
 def _idle_s() -> float:
     cores = {f"cpu{number}" for number in os.sched_getaffinity(0)}
     rows = map(str.split, Path("/proc/stat").read_text().splitlines())

@@ -36,6 +36,8 @@ _SWITCHES = frozenset(("true", "false", "yes", "no", "on", "off", "none", "null"
 _RANDOM_RUN = re.compile(r"[A-Za-z0-9+]{16,}")
 _CHANGE_OF_KIND = re.compile(r"[A-Za-z]\d|[a-z][A-Z]{2}")
 _URL = re.compile(r"[a-z][\w+.:-]{0,40}://(?:(?P<login>\S+)@)?[^\s/?#]*(?P<rest>\S*)", re.IGNORECASE)
+_DATABASE_SCHEME = re.compile(r"(jdbc:)?(postgres(ql)?|mysql|mariadb|mongodb|amqps?)[+:]", re.IGNORECASE)
+_DATABASE_NAME = re.compile(r"^/[\w-]+(?=\?|$)")
 _CONFIGURATION = re.compile(
     r"[A-Z]?[a-z]{1,12}|\d{1,10}|\d{4}-\d\d-\d\d|(?=/)([/._-]+[a-z]{1,12}\d?)+/?"
     r"|[\w.-]+:\d{1,5}(,[\w.-]+:\d{1,5})*"
@@ -101,7 +103,8 @@ def secret_texts(name: str, value: str, source: Source, is_public: IsPublic) -> 
         return []
     if url := _URL.fullmatch(value):
         # The secret of a webhook or a signed link is somewhere after its host.
-        parts += _unusual_fields(re.split(r"[/?&=#;]", url["rest"]), is_public)
+        rest = _DATABASE_NAME.sub("", url["rest"]) if _DATABASE_SCHEME.match(value) else url["rest"]
+        parts += _unusual_fields(re.split(r"[/?&=#;]", rest), is_public)
         is_named_link = is_named and len(url["rest"]) > UNNAMED_LENGTH_MIN
         if not (parts or is_named_link or source is Source.DECLARED):
             return []

@@ -93,8 +93,9 @@ class ExperimentRunner:
             )
         run_tests = partial(stage.run_tests, tests, RUN_S_MAX)
         first = await wait_until_tests_pass(stage, run_tests, options, say)
-        has_had_plugins = stage.plugins is not None
+        has_had_plugins, cpu_s, passes = stage.plugins is not None, hosting.used_cpu_s(), stage.passes
         baseline = await measure_baseline(stage, tests, first)
+        cpu_s_per_run = (hosting.used_cpu_s() - cpu_s) / (stage.passes - passes)
         if has_had_plugins and not baseline.has_plugins:
             self.recorder.add_notes(WITHOUT_PLUGINS)
         if stage.engine:
@@ -122,6 +123,7 @@ class ExperimentRunner:
             selections=selections,
             turns=Turns(baseline.took_s + HANG_S),
             say=say,
+            cpu_s_per_run=cpu_s_per_run,
         )
         return ProjectCopy(
             number=FIRST_COPY,

@@ -24,6 +24,14 @@ services:
     volumes: [".:/app:ro"]
     depends_on: [web]
 """
+ALWAYS_ROOM = """
+from unittest import mock
+from shoal.cli.main import main
+from shoal.trial.live import hosting
+from shoal.trial.stage import further_copies
+hosting.LiveHosting.has_room, further_copies.WORTH_FACTOR = mock.AsyncMock(return_value=True), 0
+main()
+"""
 DOES_NOT_START = """
 services:
   job: {image: "alpine:built-in", command: "false"}
@@ -40,7 +48,7 @@ class Project:
     """The folder of a user whose own engine must get no work."""
 
     def __init__(self, folder, engine):
-        self.folder, self.engine = folder, engine
+        self.folder, self.engine, self.program = folder, engine, ("-m", "shoal")
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.port = free.getsockname()[1]
         (folder / ".env").write_text(f"PORT={self.port}\n")
@@ -49,7 +57,7 @@ class Project:
         variables = {"DOCKER_HOST": f"unix://{self.engine.server_address}", "SHOAL_LOCAL_IMAGES": "false"}
         variables["HER_ENGINE"] = variables["DOCKER_HOST"]
         done = subprocess.run(
-            (sys.executable, "-m", "shoal", *words),
+            (sys.executable, *self.program, *words),
             cwd=self.folder,
             env=os.environ | variables,
             capture_output=True,
@@ -224,6 +232,34 @@ def test_tests_behind_a_wait_for_health_meet_an_outage(project):
     script = f"export BUG=gives-up\ndocker compose up --wait\ndocker compose run web {TEST} web:8000"
     result = project.try_script(script, *OF_STORE, "--budget", "70s")
     assert next(row["effect"] for row in result["rows"] if row["fault"] == "kill") == "stays broken"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("bug", "effect"), [("gives-up", "stays broken"), ("", "fails meanwhile")])
+def test_tests_behind_a_probe_in_the_store_meet_its_outage(project, bug, effect):
+    (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")
+    script = f"""
+        until docker compose exec -T store true; do sleep 0.2; done
+        {sys.executable} app.py test localhost:{project.port}
+    """
+    result = project.try_script(script, *OF_STORE, "--budget", "40s")
+    assert next(row["effect"] for row in result["rows"] if row["fault"] == "kill") == effect
+
+
+@pytest.mark.long
+def test_further_copies_serve_a_script_and_write_only_to_their_own_folders(project):
+    compose = project.folder / "compose.yaml"
+    compose.write_text(compose.read_text().replace(":/app:ro", ":/app"))
+    script = f"""
+        echo $$ >from-tests
+        test "$(docker compose exec -T web cat /app/from-tests)" = $$
+        docker compose run --rm web sh -c "echo $DOCKER_HOST >>/app/engines; {TEST} web:8000"
+        test "$(tail -n 1 engines)" = "$DOCKER_HOST"
+    """
+    project.program = ("-c", ALWAYS_ROOM)
+    result = project.try_script(script, *OF_STORE, "--copies", "2")
+    assert (result["copies"], errors(result), result["undecided"]) == (2, [], [])
+    assert len(set((project.folder / "engines").read_text().split())) == 1
 
 
 @pytest.mark.long

@@ -113,6 +113,33 @@ def with_copy(model: Model, copy: PrivateCopy, *, covered: Collection[str]) -> M
     return {**model, "services": services, "volumes": {**model.get("volumes", {}), copy.key: {}}}
 
 
+def path_in_copies(path: Path, copies: Mapping[Path, Path]) -> Path | None:
+    """Return where a path lies in the plain ``copies`` of some folders; None if it is in none of those."""
+    for folder, copy in copies.items():
+        if path.is_relative_to(folder):
+            return copy / path.relative_to(folder)
+    return None
+
+
+def with_binds_in_copies(model: Model, copies: Mapping[Path, Path]) -> Model:
+    """Return a project in which each mount from within some folders leads to their plain ``copies``."""
+
+    def redirect(mount: Mapping[str, Any]) -> Mapping[str, Any]:
+        source = _source_of(model, mount)
+        if source is None or (copied := path_in_copies(source, copies)) is None:
+            return mount
+        kept = {key: mount[key] for key in ("target", "read_only", "bind") if key in mount}
+        return {"type": "bind", "source": _escape(copied), **kept}
+
+    services = {
+        name: {**service, "volumes": [*map(redirect, service["volumes"])]}
+        if "volumes" in service
+        else service
+        for name, service in model["services"].items()
+    }
+    return {**model, "services": services}
+
+
 def _source_of(model: Model, mount: Mapping[str, Any]) -> Path | None:
     source = mount.get("source", "") if mount["type"] == "bind" else ""
     if mount["type"] == "volume":

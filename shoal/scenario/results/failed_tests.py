@@ -25,7 +25,7 @@ _FORMS = tuple(
         r"rspec \S+ # (.+)",
         r"\[ERROR\] (\S+) .*<<< (?:FAILURE|ERROR)!$",  # Maven
         r"(\S+ > .+) FAILED$",  # Gradle
-        r"FAIL(?:ED)?:? +(?!\(|\S+\.[cm]?[jt]sx?(?: \(.*\))?$)(.+?)(?:: .*)?$",  # scripts, not Jest's files
+        r"FAIL(?:ED)?:? +(?![( ]|\S+\.[cm]?[jt]sx?(?: \(.*\))?$)(.+?)(?:: .*)?$",  # scripts, not Jest's files
     )
 )
 _MOCHA_SUITES = re.compile(r"^  (\d+\)) .*[^:\n]\n(?: {7,}\S.*\n){0,9}? {7,}(?=\S.*:$)", re.MULTILINE)

@@ -299,10 +299,11 @@ class ContainerRoutes:
         handle, host, request = await self._locate(request, term)
         if handle and handle.status != "running":
             raise Conflict(f"container {handle.id} is not running")
-        if len(state.run.execs) >= EXECS_MAX:
+        if max(len(state.run.execs), len(state.run.service_execs.all)) >= EXECS_MAX:
             raise state.refusal("create another exec", f"one run of the tests can have {EXECS_MAX}")
-        is_attached = handle is not None and not body.get("Detach") and any(map(body.get, _STREAMS))
-        if handle and is_attached:
+        command = None
+        if handle and not body.get("Detach") and any(map(body.get, _STREAMS)):
+            command = state.run.service_execs.begin(handle.service)
             shown = await self._hosts.get(host, f"/containers/{handle.container}/json")
             inherited = shown["Config"]["Env"] if shown else ()
             body["Env"] = environment_of_tests(
@@ -312,8 +313,8 @@ class ContainerRoutes:
         answer = await self._hosts.send(host, with_body(request, body))
         if created := json_of(answer):
             state.run.execs[created["Id"]] = host
-            if is_attached:
-                state.run.attached_execs.append(created["Id"])
+            if command is not None:
+                state.run.service_execs.by_id[created["Id"]] = command
         return answer
 
     @route("POST", "/exec/{id}/start", "/exec/{id}/resize")
@@ -323,7 +324,11 @@ class ContainerRoutes:
         if (host := self._state.run.execs.get(identity)) is None:
             raise NotFound(f"No such exec instance: {identity}")
         is_stream = request.path.endswith("/start") and not request.json_body().get("Detach")
-        return await (self._hosts.hijack if is_stream else self._hosts.send)(host, request)
+        answer = await (self._hosts.hijack if is_stream else self._hosts.send)(host, request)
+        shown = json_of(answer) if request.method == "GET" else None
+        if shown and not shown["Running"] and shown["ExitCode"] is not None:
+            await self._state.run.service_execs.end(identity)
+        return answer
 
 
 def _is_of_shoal(name: str, labels: Mapping[str, str] | None) -> bool:

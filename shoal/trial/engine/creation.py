@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import copy
+import os
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 from shoal.node.api.http import Answer, Request
-from shoal.node.errors import Unavailable
+from shoal.node.errors import Forbidden, Unavailable
 from shoal.node.model.ids import OUTSIDE_VALUE, OUTSIDE_VARIABLE
 from shoal.node.model.mount import SOCKET
+from shoal.scenario.compose.binds import is_path_of_machine, path_in_copies
 from shoal.scenario.compose.host_services import HOST_SHM_BYTES
 from shoal.scenario.compose.names import SERVICE_LABEL, run_name
 from shoal.scenario.worlds.testbed import Unsupported
@@ -51,6 +54,7 @@ class ContainerCreator:
             raise state.refusal("create another container", f"one run of the tests can have {OWN_MAX}")
         options = body["HostConfig"] = body.get("HostConfig") or {}
         service = (body.get("Labels") or {}).get(SERVICE_LABEL, "")
+        state.has_published_ports |= bool(options.get("PortBindings") or options.get("PublishAllPorts"))
         self._use_private_copies(options, service)
         places = [
             *await self._translate_volumes(options),
@@ -113,7 +117,7 @@ class ContainerCreator:
 
         def translated(source: str) -> str:
             if source.startswith("/"):
-                return SOCKET if source == self._own_socket else source
+                return SOCKET if source == self._own_socket else self._path_as_tests_see_it(source)
             names.append(real_name(state, "volumes", source))
             return names[-1]
 
@@ -125,6 +129,20 @@ class ContainerCreator:
             if mount.get("Source"):
                 mount["Source"] = translated(mount["Source"])
         return [set(await state.hosts.get_from_all(f"/volumes/{name}")) or {state.home} for name in names]
+
+    def _path_as_tests_see_it(self, source: str) -> str:
+        """Return the source of a bind mount. Tests in a view must get at no real file of the user."""
+        state, copies = self._state, self._state.settings.view_copies
+        if not is_path_of_machine(source):
+            return source
+        path = Path(os.path.realpath(source))
+        if copies is None:
+            if len(state.mounted_paths) < OWN_MAX:
+                state.mounted_paths.add(path)
+            return source
+        if (copied := path_in_copies(path, copies)) is None:
+            raise Forbidden(f"the tests of a further copy cannot mount {source}")
+        return str(copied)
 
     async def _translate_containers(self, options: dict[str, Any]) -> list[set[str]]:
         """Replace the handles in references to other containers, and return the host of each container."""

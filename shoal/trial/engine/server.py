@@ -89,7 +89,7 @@ class ProjectEngine:
 
     async def _signal_execs(self, number: int) -> None:
         run = self.state.run
-        for identity in list(run.attached_execs):
+        for identity in list(run.service_execs.by_id):
             shown = await self.state.hosts.get(run.execs[identity], f"/exec/{identity}/json")
             if shown and shown["Running"] and shown["Pid"]:
                 with suppress(ProcessLookupError):  # it has just ended

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 
 from shoal.node import errors
@@ -13,6 +14,7 @@ from shoal.node.api.http import Request
 from shoal.scenario.compose.names import PROJECT_LABEL
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.trial.engine.declaration import Declarations
+from shoal.trial.engine.execs import ServiceExecs
 from shoal.trial.engine.handles import Handles
 from shoal.trial.engine.hosts import Hosts
 
@@ -35,6 +37,8 @@ class EngineSettings:
     """Returns further variables for a process of the tests, given its environment and service container."""
     mounts: Sequence[Mapping[str, Any]] = ()
     """Further mounts for the containers of the tests."""
+    view_copies: Mapping[Path, Path] | None = None
+    """For each folder of the user, the copy that tests in a view see there; None without a view."""
 
 
 @dataclass(slots=True)
@@ -50,7 +54,7 @@ class TestRun:
     """The JSON of each container that the project will have after its next start, by id."""
     execs: dict[str, str] = field(default_factory=dict)
     """The host of each exec, by id."""
-    attached_execs: list[str] = field(default_factory=list)
+    service_execs: ServiceExecs = field(default_factory=ServiceExecs)
     """The execs that run tests in a container of the project."""
     networks: list[str] = field(default_factory=list)
     """The ids of the networks that the tests have really created."""
@@ -73,6 +77,10 @@ class EngineState:
         """The `State` with which the tests have last seen each container of the project work."""
         self.services_with_tests: set[str] = set()
         """The services in whose containers the tests have run a command."""
+        self.mounted_paths: set[Path] = set()
+        """The paths of this machine that containers of the tests have mounted."""
+        self.has_published_ports = False
+        """Whether a container of the tests has published a port."""
         self._notes: set[str] = set()
 
     def hiding_faults(self, container: str, real: Mapping[str, Any]) -> Mapping[str, Any]:

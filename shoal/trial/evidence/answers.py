@@ -49,8 +49,31 @@ def last_attempts(run: UserTestsResult, usual: UsualCalls) -> list[Call]:
 
 def declined_requests(run: UserTestsResult, usual: UsualCalls) -> list[Call]:
     """Return the requests whose unusual status, such as 409, stands for trouble and not for a result."""
-    unusual = (request for request in last_attempts(run, usual) if not usual.is_usual_answer(request))
+    unusual = (
+        request
+        for request in last_attempts(run, usual)
+        if not usual.is_usual_answer(request) or _is_refused_only_under_fault(request, run, usual)
+    )
     return [request for request in unusual if _is_declined(request, run, usual)]
+
+
+def _is_refused_only_under_fault(request: Call, run: UserTestsResult, usual: UsualCalls) -> bool:
+    """Return whether a request has got a refusal that is usual only for other tests, after a call's fault."""
+    if request.outcome != "refused" or not any(
+        call.fault and run.tree.root_of(call) is request for call in run.calls
+    ):
+        return False
+    test = run.timeline.test_at(request.began)
+
+    def requests_like_it(one: UserTestsResult) -> list[Call]:
+        alike = [other for other in one.requests if usual.key_of(other) == usual.key_of(request)]
+        tests = (one.timeline.test_at(other.began) for other in alike)
+        pairs = zip(alike, tests, strict=True)
+        return [other for other, its_test in pairs if not test or (its_test and its_test.name == test.name)]
+
+    position = requests_like_it(run).index(request)
+    at_position = [requests_like_it(one)[position : position + 1] for one in usual.runs]
+    return all(found and found[0].status != request.status for found in at_position)
 
 
 def has_slow_request(run: UserTestsResult, usual: UsualCalls) -> bool:

@@ -13,6 +13,7 @@ from shoal.scenario.schema import model
 from shoal.trial.evidence.background import find_fetches
 from shoal.trial.evidence.expected_writes import WriteCounter
 from shoal.trial.evidence.jobs import Mark, Message
+from shoal.trial.evidence.preparation import count_preparing_execs
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.evidence.usual import UsualCalls
@@ -76,6 +77,11 @@ class FaultFreeBaseline:
         is_plain = all(site.traits.is_web and not site.parent for site in own)
         has_application = "" in self.tests and (self.unreached or not is_plain)
         return sorted({site.link.callee for site in own}) if has_application else []
+
+    @cached_property
+    def preparing_execs(self) -> dict[str, int]:
+        """After how many commands the tests can do without each service in which they only prepare."""
+        return count_preparing_execs(self.usual.runs[-1])
 
     @cached_property
     def can_work_outlast_tests(self) -> bool:

@@ -12,6 +12,14 @@ from shoal.trial.evidence.timeline import Timeline
 from shoal.trial.evidence.tree import CallTree
 
 
+class ExecPeriod(NamedTuple):
+    """When the tests have run a command in a service. It has no end if they have not got its exit code."""
+
+    service: str
+    began: float
+    ended: float
+
+
 @dataclass(frozen=True, eq=False)
 class UserTestsResult:
     """The result of running the user's test suite once. Times are seconds on the testbed's clock."""
@@ -35,6 +43,7 @@ class UserTestsResult:
     only: tuple[str, ...] = ()
     """The tests that the run was limited to; none for the whole command."""
     timeline: Timeline = field(default_factory=Timeline)
+    execs: Sequence[ExecPeriod] = ()
     calls: Sequence[Call] = ()
     """All calls that began during the run, in order."""
     requests: Sequence[Call] = ()

@@ -5,10 +5,11 @@ from __future__ import annotations
 import dataclasses
 import errno
 import socket
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import partial
+from pathlib import Path
 
 from msgspec.structs import replace
 
@@ -26,7 +27,12 @@ from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.engine.declaration import Declarations
 from shoal.trial.engine.state import EngineSettings
 from shoal.trial.live.running_services import RunningServices
-from shoal.trial.live.tests_engine import LiveTestsEngine, engine_for_tests, take_local_image
+from shoal.trial.live.tests_engine import (
+    LiveTestsEngine,
+    engine_for_tests,
+    folder_for_tests,
+    take_local_image,
+)
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.layout import published_ports, services_by_container
 from shoal.trial.result import TESTS
@@ -69,6 +75,9 @@ class Deployment:
     tests_place: TestsPlace = REAL_FOLDERS
     real_binds: list[Bind] = field(default_factory=list)
     """The mounts of the user's paths that have got no private copy, or whose written files outlast it."""
+    has_private_copies: bool = False
+    view_copies: Mapping[Path, Path] | None = None
+    """For each folder of the user, the copy that tests in a view see there; None without a view."""
     copied_bytes: int = 0
     """What the private copies of one start take on the disk."""
     declarations: Declarations | None = None
@@ -99,7 +108,7 @@ class Deployment:
                 await run.start_observers_and_traffic(snapshot_every_s=IDLE_PAUSE_S, records_outages=False)
                 stage = Stage(run, calls, self.project, self.options, self.tests_place)
                 stage.renew = services.renew
-                with temporary_plugin_link(self.tests_place.root) as stage.plugins:
+                with temporary_plugin_link(folder_for_tests(self.cluster)) as stage.plugins:
                     async with self._serving_tests(stage, services, stage.plugins):
                         yield stage
             finally:
@@ -121,6 +130,7 @@ class Deployment:
             add_notes=self.add_notes,
             variables_for=plugins.container_variables,
             mounts=plugins.container_mounts,
+            view_copies=self.view_copies,
             take_image=partial(
                 take_local_image, self.cluster, self.add_notes, local_images=self.local_images
             ),
@@ -149,6 +159,7 @@ class Deployment:
             self.add_notes(*first.notes)
         if copies := first.copies:
             self.real_binds, self.copied_bytes = copies.binds_that_may_write_files(), copies.copied_bytes
+            self.has_private_copies = any(copies.describe_copies())
         self.project = dataclasses.replace(self.project, idle=first.project.idle)
         self.scenario = replace(self.scenario, idle=first.project.idle)
         return services

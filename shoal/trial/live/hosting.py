@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
+import os
 import socket
 import time
 from collections.abc import AsyncIterator, Sequence
@@ -24,9 +25,16 @@ from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
 from shoal.cluster.testbed.images.wanted import used_images
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.temporary import temporary_cluster
-from shoal.machine.room import SAMPLE_S, available_memory_bytes, free_disk_bytes, measure_idle_cores
+from shoal.machine.room import (
+    SAMPLE_S,
+    available_memory_bytes,
+    free_disk_bytes,
+    measure_idle_cores,
+    used_cpu_s,
+)
 from shoal.node.edge.sockets.internet import open_connection
 from shoal.node.edge.sockets.port_forwarding import TcpForwarder
+from shoal.scenario.compose.binds import with_binds_in_copies
 from shoal.scenario.compose.names import Model
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.schema.model import Scenario
@@ -36,7 +44,13 @@ from shoal.trial.live.deployment import Deployment, require_published_ports_free
 from shoal.trial.live.discovery import discover_project
 from shoal.trial.live.images import ImagesOfFirstCopy
 from shoal.trial.live.preparation import describe_definition, place_definition
-from shoal.trial.live.sharing import shared_by_services, shared_by_tests, written_by_tests
+from shoal.trial.live.sharing import (
+    shared_by_containers_of_tests,
+    shared_by_services,
+    shared_by_tests,
+    written_by_tests,
+)
+from shoal.trial.live.tests_engine import folder_for_tests
 from shoal.trial.live.views import Views
 from shoal.trial.plan.layout import published_ports, scenario_for_compose_project
 from shoal.trial.runner import ExperimentRunner
@@ -169,15 +183,30 @@ class LiveHosting:
     def start_first_copy(self) -> AbstractAsyncContextManager[Stage]:
         return self._first.start()
 
+    @property
+    def _folders_of_views(self) -> list[Path]:
+        """The folders whose mounts a further copy takes from its view, so that they are not shared.
+
+        What is written beside private copies of data is handed back to the user, and would end with a view.
+        """
+        return self._views.copied if self._has_local_tests and not self._first.has_private_copies else []
+
     def reason_for_one_copy(self) -> str:
-        first = self._first
-        reasons = [*shared_by_services(first.project, first.real_binds)]
-        if first.engine and first.engine.engine.state.is_used:
-            reasons.append("the tests call Docker")
+        first, copied = self._first, self._folders_of_views
+        binds = [bind for bind in first.real_binds if not any(map(bind.source.is_relative_to, copied))]
+        reasons = [*shared_by_services(first.project, binds)]
+        if first.engine:
+            reasons += shared_by_containers_of_tests(first.engine.engine.state, copied)
         if self._has_local_tests:
             reasons += shared_by_tests(first.options, self._views.private_folders)
-            reasons += written_by_tests(first.real_binds, Path(first.options.folder), self._began)
+            reasons += written_by_tests(binds, Path(first.options.folder), self._began)
         return next(iter(reasons), "")
+
+    def used_cpu_s(self) -> float:
+        return used_cpu_s()
+
+    def core_count(self) -> int:
+        return len(os.sched_getaffinity(0))
 
     async def prepare_further_copies(self) -> None:
         if not self._has_local_tests:
@@ -244,8 +273,13 @@ class LiveHosting:
         ports = sorted({port.outside for port in published_ports(project)} - {0})
         listeners: list[socket.socket] = []
         if self._has_local_tests:
-            view = self._views.open_view(cluster_directory_path(cluster), ports)
+            directory = cluster_directory_path(cluster)
+            view = self._views.open_view(directory, ports, [folder_for_tests(cluster)])
             deployment.tests_place, listeners = owned.enter_context(view)
+            deployment.view_copies = copies = (
+                self._views.copies_in(directory) if self._folders_of_views else {}
+            )
+            deployment.project = dataclasses.replace(project, model=with_binds_in_copies(model, copies))
         self._images.copy_to(cluster, project)
         return deployment, listeners
 

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from shoal.scenario.compose.binds import Bind
 from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.trial.engine.state import EngineState
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.stage.junit_files import report_patterns
 
@@ -28,6 +29,15 @@ def shared_by_services(project: DeployableComposeProject, binds: Sequence[Bind])
     for key, volume in project.model.get("volumes", {}).items():
         if (volume or {}).get("external") and project.services_mounting_volume(key):
             yield f"the volume {key} is external"
+
+
+def shared_by_containers_of_tests(state: EngineState, copied: Sequence[Path]) -> Iterator[str]:
+    """Yield each reason that lies in the tests' own containers. Views have the ``copied`` folders."""
+    if state.has_published_ports:
+        yield "the tests start a container that publishes a port"
+    for path in sorted(state.mounted_paths):
+        if not any(map(path.is_relative_to, copied)):
+            yield f"the tests start a container that mounts {os.path.relpath(path)}"
 
 
 def written_by_tests(binds: Sequence[Bind], folder: Path, since: float) -> Iterator[str]:

@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
-from contextlib import AsyncExitStack, asynccontextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
 from dataclasses import dataclass
+from pathlib import Path
 from typing import TypeVar
 
-from shoal.cluster.record import ClusterError, require_running_cluster
+from shoal.cluster.record import ClusterError, cluster_directory_path, require_running_cluster
 from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
 from shoal.cluster.testbed.images.wanted import WantedImage
 from shoal.trial.engine.commands import write_commands
 from shoal.trial.engine.declaration import ProjectRedefined
+from shoal.trial.engine.execs import ExecGate, ServiceExec
 from shoal.trial.engine.server import ProjectEngine, serving
 from shoal.trial.engine.state import EngineSettings
+from shoal.trial.evidence.runs import ExecPeriod
 
 Value = TypeVar("Value")
 
@@ -32,6 +35,7 @@ class LiveTestsEngine:
     variables: Mapping[str, str]
     check_start: Callable[[], Awaitable[None]] = _check_nothing
     """Checks the services whose start may have failed only because it is the tests' job."""
+    _latest_execs: Sequence[ServiceExec] = ()
 
     @property
     def services_with_tests(self) -> set[str]:
@@ -47,12 +51,24 @@ class LiveTestsEngine:
             running.cancel()
             redefining.cancel()
             await asyncio.wait([running, redefining])
+        self._latest_execs = self.engine.state.run.service_execs.all
         await self.engine.end_run()
         if declarations.wanted:
             raise ProjectRedefined(declarations.wanted)
         check_start, self.check_start = self.check_start, _check_nothing
         await check_start()
         return running.result()
+
+    def execs_of_latest_run(self, origin: float) -> list[ExecPeriod]:
+        return [ExecPeriod(one.service, one.began - origin, one.ended - origin) for one in self._latest_execs]
+
+    @contextmanager
+    def holding_tests_after(self, counts: Mapping[str, int]) -> Iterator[Callable[[], bool]]:
+        gate = self.engine.state.run.service_execs.gate = ExecGate(counts)
+        try:
+            yield lambda: gate.is_reached
+        finally:
+            gate.opened.set()
 
     async def set_paused(self, *, is_paused: bool) -> None:
         await self.engine.set_paused(is_paused=is_paused)
@@ -65,15 +81,22 @@ class LiveTestsEngine:
         self.engine.state.settings.declarations.is_fixed = True
 
 
+def folder_for_tests(cluster: str) -> Path:
+    """Return the folder for what Shoal gives the tests of a cluster, even in a view. Raises OSError."""
+    folder = cluster_directory_path(cluster).resolve() / "tests"
+    folder.mkdir(mode=0o700, exist_ok=True)
+    return folder
+
+
 @asynccontextmanager
 async def engine_for_tests(cluster: str, settings: EngineSettings) -> AsyncIterator[LiveTestsEngine]:
     """Serve the Engine API beside the sockets of a cluster's hosts. Raises ClusterError."""
     sockets = {
         entry.config.name: entry.config.socket_path for entry in require_running_cluster(cluster).nodes
     }
-    socket = next(iter(sockets.values())).with_name("tests.sock")
     async with AsyncExitStack() as opened:
         try:
+            socket = folder_for_tests(cluster) / "docker.sock"
             variables = write_commands(socket.with_name("commands"), socket)
             engine = await opened.enter_async_context(serving(socket, sockets, settings))
         except OSError as error:

@@ -27,8 +27,8 @@ class Views:
     def __init__(self, project: Path, working_directory: Path) -> None:
         self._working_directory = working_directory.resolve()
         folders = {project.resolve(), self._working_directory}
-        self._copied = sorted(folder for folder in folders if folders.isdisjoint(folder.parents))
-        self._overlaid = [folder for folder in _common_folders() if not _is_within(folder, self._copied)]
+        self.copied = sorted(folder for folder in folders if folders.isdisjoint(folder.parents))
+        self._overlaid = [folder for folder in _common_folders() if not _is_within(folder, self.copied)]
         self._snapshots: dict[Path, Path] = {}
         self.cancelled = threading.Event()
         """Once another thread sets this, copying stops."""
@@ -36,26 +36,41 @@ class Views:
     @property
     def private_folders(self) -> list[Path]:
         """The folders to which the tests in a view can write."""
-        return [*self._copied, *self._overlaid]
+        return [*self.copied, *self._overlaid]
 
     def take_snapshot(self, cluster_directory: Path) -> None:
         """Copy the folders as they are now into the directory of a cluster, which must outlast the views."""
         own_folders = cluster_directory.parent.resolve(), cache_folder().resolve()
-        for number, folder in enumerate(self._copied):
+        for number, folder in enumerate(self.copied):
             self._snapshots[folder] = cluster_directory / "snapshot" / str(number)
             copy_folder(folder, self._snapshots[folder], own_folders, self.cancelled)
 
+    def copies_in(self, cluster_directory: Path) -> dict[Path, Path]:
+        """Return for each copied folder where the view of a cluster has its copy."""
+        scratch = _scratch_of(cluster_directory)
+        return {folder: scratch / f"copy-{number}" for number, folder in enumerate(self.copied)}
+
     def open_view(
-        self, cluster_directory: Path, ports: list[int]
+        self, cluster_directory: Path, ports: list[int], shared: Collection[Path] = ()
     ) -> AbstractContextManager[tuple[TestsPlace, list[socket.socket]]]:
-        """Return the context of a new view, whose files lie in the directory of a cluster."""
-        scratch, copies = cluster_directory.resolve() / "view", {}
-        for folder, snapshot in self._snapshots.items():
-            copy = scratch / f"copy-{snapshot.name}"
-            copy_folder(snapshot, copy, (), self.cancelled)
+        """Return the context of a new view, whose files lie in the directory of a cluster.
+
+        It shows the ``shared`` folders as they are, so that their sockets work.
+        """
+        copies = {str(folder): str(folder) for folder in shared}
+        for folder, copy in self.copies_in(cluster_directory).items():
+            copy_folder(self._snapshots[folder], copy, (), self.cancelled)
             copies[str(folder)] = str(copy)
-        overlaid = [*map(str, self._overlaid)]
-        return isolated_tests(Layout(str(self._working_directory), copies, overlaid, str(scratch), ports))
+            for inner in (
+                path for path in shared if path.is_relative_to(folder)
+            ):  # a snapshot has no cluster
+                (copy / inner.relative_to(folder)).mkdir(parents=True, exist_ok=True)
+        overlaid, scratch = [*map(str, self._overlaid)], str(_scratch_of(cluster_directory))
+        return isolated_tests(Layout(str(self._working_directory), copies, overlaid, scratch, ports))
+
+
+def _scratch_of(cluster_directory: Path) -> Path:
+    return cluster_directory.resolve() / "view"
 
 
 def _common_folders() -> list[Path]:

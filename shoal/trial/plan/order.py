@@ -2,21 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 
+from shoal.trial.evidence.sites import CallSite
 from shoal.trial.plan.experiment import Experiment, Method
 
 _FAILED_CALLS = (Method.ANSWER_503, Method.LOSE_REQUEST, Method.LOSE_ONCE, Method.LOSE_SILENTLY)
 
 
 def in_order(
-    experiments: Iterable[Experiment], callers: Collection[str], testers: Collection[str]
+    experiments: Collection[Experiment], callers: Collection[str], testers: Collection[str]
 ) -> list[Experiment]:
     """Put first what may show wrong data. Then each method runs for all services before the next.
 
     ``callers`` are the services that call others.
     """
-    methods = list(Method)
+    methods, sites = list(Method), list(dict.fromkeys(one.site for one in experiments if one.site))
+
+    def earlier_of_kind(site: CallSite) -> int:
+        return sum(
+            (other.link, other.kind) == (site.link, site.kind) and other.skip < site.skip for other in sites
+        )
 
     def rank(experiment: Experiment) -> tuple[int, ...]:
         site, is_caller = experiment.site, experiment.service in callers
@@ -28,7 +34,7 @@ def in_order(
             is_further_place,
             # Proxies have the longest timeouts, so their waits begin first.
             experiment.method in (Method.HOLD_REPLY, Method.HOLD_CONNECT) and not is_caller,
-            site.skip if site else 0,
+            earlier_of_kind(site) if site else 0,
             site is not None and not site.serves_write,
             is_caller,
         )

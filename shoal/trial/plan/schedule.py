@@ -154,6 +154,12 @@ class Schedule:
         """Return the estimated time of all pending experiments, one after the other."""
         return sum(map(self.estimate_s, self.pending))
 
+    def testing_share(self) -> float:
+        """Return the part of the pending experiments' time in which their tests run."""
+        pending_s = self.pending_s()
+        waits_s = sum(OWN_S / 2 + self._outage_s * OUTAGE_SHARES.get(one.method, 0.0) for one in self.pending)
+        return 1 - waits_s / pending_s if pending_s else 0.0
+
     def left_s(self, now: float) -> float:
         """Return the estimated time until all experiments are over."""
         rests_s = [0.0]

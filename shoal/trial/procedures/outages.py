@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 
 from shoal.cluster.calls.entries import Link, link_of
 from shoal.node.chaos.faults import PORTS_MAX, Direction, IpProtocol
@@ -20,7 +20,15 @@ from shoal.trial.procedures.background import find_abandoned_jobs, learn_periods
 from shoal.trial.procedures.exits import restart_stopped_programs, services_that_exited
 from shoal.trial.procedures.recovery import recover
 from shoal.trial.procedures.timeouts import drop_new_connections
-from shoal.trial.procedures.trial import HANG_S, RUNS_MAX, UNTOUCHED, NotMade, Trial, in_background
+from shoal.trial.procedures.trial import (
+    HANG_S,
+    JOB_POLL_S,
+    RUNS_MAX,
+    UNTOUCHED,
+    NotMade,
+    Trial,
+    in_background,
+)
 from shoal.trial.records import Breakage, TestsAway
 from shoal.trial.result import TESTS
 from shoal.trial.stage.stage import POLL_S, UNTIL_HEALED, Inconclusive
@@ -64,11 +72,45 @@ async def _interrupt(trial: Trial, lasts_s: float = 0.0) -> None:
     if method is Method.KILL_REPLICA:
         away = away[-1:] if away[0] in trial.stage.containers_with_tests else away[:1]
     step_class = model.PauseStep if method is Method.FREEZE else model.KillStep
-    async with _without_avoided_connections(trial):
-        await copy.wait_for_turn()
-        fault = await trial.inject(step_class(containers=away, **UNTIL_HEALED))
-    await _test_and_heal(trial, fault, away, lasts_s)
+    step = step_class(containers=away, **UNTIL_HEALED)
+    if _is_only_prepared(trial, away) and not trial.avoided:
+        await _take_away_after_preparation(trial, step, away, lasts_s)
+    else:
+        async with _without_avoided_connections(trial):
+            await copy.wait_for_turn()
+            fault = await trial.inject(step)
+        await _test_and_heal(trial, fault, away, lasts_s)
     await _wait_for_targets(trial)
+
+
+def _services_with_tests(trial: Trial, away: Sequence[str]) -> list[str]:
+    return [trial.copy.service_of(name) for name in trial.stage.containers_with_tests if name in away]
+
+
+def _is_only_prepared(trial: Trial, away: Sequence[str]) -> bool:
+    """Return whether the tests run commands in some containers, but need none of them for their requests."""
+    services = _services_with_tests(trial, away)
+    return bool(services) and trial.baseline.preparing_execs.keys() >= set(services)
+
+
+async def _take_away_after_preparation(
+    trial: Trial, step: model.AnyStep, away: Sequence[str], lasts_s: float = 0.0
+) -> None:
+    """Begin a fault in the middle of a run. Tests that wait for their database would never meet it."""
+    stage, limit_s = trial.stage, trial.baseline.took_s + HANG_S
+    counts = {name: trial.baseline.preparing_execs[name] for name in _services_with_tests(trial, away)}
+    assert stage.engine is not None
+    await trial.copy.wait_for_turn()
+    async with AsyncExitStack() as running:
+        with stage.engine.holding_tests_after(counts) as are_tests_held:
+            testing = await running.enter_async_context(in_background(trial.run_tests(away, lasts_s)))
+            await stage.wait_until(lambda: are_tests_held() or testing.done(), limit_s, JOB_POLL_S)
+            if not are_tests_held():
+                trial.note(TestsAway(next(iter(counts))))
+            fault, began = await trial.inject(step), stage.now()
+        await asyncio.wait([testing], timeout=limit_s)
+        await stage.run.testbed.sleep_until(began + max(FAULT_S_MIN, lasts_s))
+        await trial.heal(fault)
 
 
 async def move_services(trial: Trial) -> None:
@@ -108,7 +150,11 @@ async def lose_host(trial: Trial) -> None:
     services = running_services(copy.project, trial.shared.jobs)
     away = [name for name in copy.containers_of(services) if stage.run.docker.containers[name].node == host]
     trial.restarted |= set(map(copy.service_of, away))
-    await _test_and_heal(trial, await trial.inject(model.KillStep(node=host, **UNTIL_HEALED)), away)
+    step = model.KillStep(node=host, **UNTIL_HEALED)
+    if _is_only_prepared(trial, away):
+        await _take_away_after_preparation(trial, step, away)
+    else:
+        await _test_and_heal(trial, await trial.inject(step), away)
     await stage.run.wait_for_recovery()
     await restart_stopped_programs(trial)
     await _wait_for_targets(trial)
@@ -255,8 +301,8 @@ def _link_fault(trial: Trial, *, has_missed: bool) -> model.AnyStep:
 async def _test_and_heal(trial: Trial, fault: str, away: Sequence[str], lasts_s: float = 0.0) -> None:
     """Run the tests, and end the fault when they end or hang, but not before ``lasts_s`` seconds."""
     stage, began = trial.stage, trial.stage.now()
-    if with_tests := [name for name in stage.containers_with_tests if name in away]:
-        trial.note(TestsAway(trial.copy.service_of(with_tests[0])))
+    if with_tests := _services_with_tests(trial, away):
+        trial.note(TestsAway(with_tests[0]))
         await stage.sleep(max(FAULT_S_MIN, lasts_s))
         await trial.heal(fault)
         return

@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 
 from shoal.cluster.calls.entries import Call, Link, has_size_like, link_of
 from shoal.scenario.schema import model
-from shoal.trial.evidence.answers import last_attempts
+from shoal.trial.evidence.answers import declined_requests, last_attempts
 from shoal.trial.evidence.baseline import FaultFreeBaseline
 from shoal.trial.evidence.jobs import Message, messages_of
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
@@ -298,10 +298,10 @@ class Trial:
 
     def _has_reported_error(self, selection: Selection, run: UserTestsResult, hit: Call) -> bool:
         """Return whether a fault has hit the site's call, and the selected tests have failed on an error."""
-        requests = last_attempts(run, self.usual)
+        errors = list(filter(self.usual.is_in_trouble, last_attempts(run, self.usual)))
+        has_error = bool(errors)
         if self._is_inner_site:  # other requests may fail on what an earlier selection has left
-            requests = [request for request in requests if request is run.tree.parent_of(hit)]
-        has_error = any(map(self.usual.is_in_trouble, requests))
+            has_error = run.tree.parent_of(hit) in (*errors, *declined_requests(run, self.usual))
         return bool(run.problem) and has_error and selection.is_target(hit, self.site, run)
 
     async def _inject_after_job_is_taken(self, step: model.AnyStep) -> str:

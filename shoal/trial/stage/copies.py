@@ -48,6 +48,12 @@ class Hosting(Protocol):
     def reason_for_one_copy(self) -> str:
         """Say what two copies would share; "" if nothing."""
 
+    def core_count(self) -> int:
+        """Return how many cores the copies can use."""
+
+    def used_cpu_s(self) -> float:
+        """Return how long those cores have worked, since an arbitrary moment."""
+
     async def prepare_further_copies(self) -> None:
         """Take the snapshot of the user's folders on which their views rest. Raises ExperimentsStopped."""
 
@@ -70,6 +76,8 @@ class Shared:
     selections: Selections
     turns: Turns
     say: Callable[[str], None]
+    cpu_s_per_run: float = 0.0
+    """The processor time that the whole machine has used for each run of the tests without a fault."""
     late_jobs: set[str] = field(default_factory=set)
     """The containers that still ran in the baseline, but have turned out to finish by themselves."""
     daemons: set[str] = field(default_factory=set)
@@ -235,8 +243,16 @@ class ProjectCopy:
             if program.running_since is not None
         }
         is_down = any(name in away or starts.get(name, math.inf) > run.began - PUBLISH_S for name in fronts)
-        was_cut_off = any(starts.get(name, math.inf) > run.began for name in stage.containers_with_tests)
+        needed = (name for name in stage.containers_with_tests if not self._was_only_prepared(name, run))
+        was_cut_off = any(starts.get(name, math.inf) > run.began for name in needed)
         return replace(run, was_turned_away=is_refused or is_down or was_cut_off, was_cut_off=was_cut_off)
+
+    def _was_only_prepared(self, container: str, run: UserTestsResult) -> bool:
+        """Return whether a run has made just those commands in a container that precede its requests."""
+        service = self.service_of(container)
+        commands = [command for command in run.execs if command.service == service]
+        has_gone_on = bool(commands) and any(request.began > commands[-1].ended for request in run.requests)
+        return has_gone_on and len(commands) == self.shared.baseline.preparing_execs.get(service)
 
     async def wait_until_listening(self, services: Collection[str], limit_s: float = 0.0) -> bool:
         """Wait until services accept connections on their usual ports; False if they do not in time."""

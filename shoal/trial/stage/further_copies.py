@@ -71,8 +71,19 @@ class FurtherCopies:
         left_s = self._options.budget_s - self._recorder.elapsed_s
         return min(shared.schedule.pending_s() / number, left_s) >= WORTH_FACTOR * start_s
 
+    def _copies_for_cores(self, shared: Shared) -> int:
+        """Return how many copies keep the cores busy. More would only slow the tests down until they fail.
+
+        Idle cores do not show that, since all copies may be waiting just then. A second copy fills waits.
+        """
+        busy_cores = shared.cpu_s_per_run / shared.baseline.took_s * shared.schedule.testing_share()
+        if busy_cores <= 0:
+            return self._options.copies
+        return max(2, round(self._hosting.core_count() / busy_cores))
+
     async def _add_copies(self, shared: Shared, work: Work) -> None:
-        while self._may_add and (number := FIRST_COPY + len(self._tasks) + 1) <= self._options.copies:
+        copies_max = min(self._options.copies, self._copies_for_cores(shared))
+        while self._may_add and (number := FIRST_COPY + len(self._tasks) + 1) <= copies_max:
             if not self._is_worth_starting(number, shared):
                 return
             if not await self._hosting.has_room():

@@ -7,8 +7,8 @@ import itertools
 import json
 import random
 from collections import deque
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
+from contextlib import AbstractContextManager, AsyncExitStack, asynccontextmanager
 from dataclasses import replace
 from typing import Any, NamedTuple, Protocol, TypeVar
 
@@ -35,7 +35,7 @@ from shoal.trial.evidence.inner_requests import (
     have_caused_calls,
     without_inner_calls,
 )
-from shoal.trial.evidence.runs import UserTestsResult
+from shoal.trial.evidence.runs import ExecPeriod, UserTestsResult
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.records import OwnRestart
 from shoal.trial.result import TESTS
@@ -75,6 +75,15 @@ class TestsEngine(Protocol):
 
     async def serve_run(self, run: Awaitable[Value]) -> Value:
         """Wait for one run of the tests, and then end the containers and commands that it has left."""
+
+    def execs_of_latest_run(self, origin: float) -> list[ExecPeriod]:
+        """Return the tests' commands in services, in seconds since ``origin`` on the event loop's clock."""
+
+    def holding_tests_after(self, counts: Mapping[str, int]) -> AbstractContextManager[Callable[[], bool]]:
+        """Return a context in which the next run stops after so many commands in each service.
+
+        Its value tells whether the tests have got there.
+        """
 
     async def set_paused(self, *, is_paused: bool) -> None:
         """Stop or continue the tests that run in containers."""
@@ -265,6 +274,7 @@ class Stage:
             failed_tests=names,
             passed_tests=None if report is None else frozenset(report.passed),
             output=output,
+            execs=self.engine.execs_of_latest_run(self._origin()) if self.engine else (),
             doubt=self.doubt_at(ended, failure) if self.calls.is_complete_since(began) else LOG_IS_CUT,
         )
         return self.with_calls(result)
@@ -283,10 +293,13 @@ class Stage:
         finally:
             for name in added:
                 del variables[name]
-        origin = asyncio.get_running_loop().time() - self.now()
-        report = await self.plugins.end_run(docker, origin, has_passed=not run.problem)
+        report = await self.plugins.end_run(docker, self._origin(), has_passed=not run.problem)
         self._log_inner_requests(report.requests, run)
         return self.with_calls(replace(run, only=only, timeline=report.timeline))
+
+    def _origin(self) -> float:
+        """Return the stage's time 0 on the event loop's clock, which is the machine's monotonic clock."""
+        return asyncio.get_running_loop().time() - self.now()
 
     def _log_inner_requests(self, served: Sequence[ServedRequest], run: UserTestsResult) -> None:
         tester = next(iter(self.project.idle), TESTS)

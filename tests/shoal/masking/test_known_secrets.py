@@ -83,6 +83,16 @@ def test_no_password_garbles_a_key_that_is_not_yet_promised(result):
     assert garbled == [], "add them to report_words.txt"
 
 
+def test_the_name_of_a_database_is_no_secret_but_the_path_of_a_link_may_be():
+    known = knowing(
+        {"DB_URL": "postgres://app:swordfish@db/notes_test", "HOOK_URL": "https://hooks/x7_team-key"}
+    )
+    assert (
+        known.mask_text("notes_test, swordfish, x7_team-key")
+        == "notes_test, <secret:DB_URL>, <secret:HOOK_URL>"
+    )
+
+
 def test_a_url_keeps_all_but_its_password():
     known = knowing({"DB_PASSWORD": "postgres", "ADMIN_PASSWORD": "swordfish"})
     assert known.mask_text("postgres://postgres:postgres@postgres/postgres, not swordfish") == (

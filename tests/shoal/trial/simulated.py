@@ -99,6 +99,8 @@ class SimulatedProject:
     tests: Callable
     hosts: int = 1
     busy_until_s: float = 0.0
+    busy_cores: float = 0.0
+    """How many cores a run of the tests uses."""
     room_from_s: float = 0.0
     shared_thing: str = ""
     further_starts_max: int = 1000
@@ -185,6 +187,12 @@ class SimulatedProject:
 
     def reason_for_one_copy(self):
         return self.shared_thing
+
+    def core_count(self):
+        return 2
+
+    def used_cpu_s(self):
+        return self.busy_cores * sum(ended - began for began, ended, _ in self.test_runs)
 
     async def has_room(self):
         await asyncio.sleep(1)

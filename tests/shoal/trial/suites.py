@@ -28,6 +28,8 @@ class Suite:
     set_up: object = None
     """A fixture, which runs before each test."""
     stops_at_first_failure: bool = False
+    has_timeline: bool = True
+    """False for a runner that reports only its requests, as Node.js does."""
     runs: list = field(default_factory=list)
     """The selection of each run."""
 
@@ -38,9 +40,8 @@ class Suite:
         for name in (name for name in self.tests if name in only or not only):
             if not (failures and self.stops_at_first_failure):
                 times.append(await self._run_test(name, connect, failures))
-        if VARIABLE in variables:
-            line = json.dumps({"type": "session", "began": began, "ended": now(), "tests": times})
-            _append_line(Path(variables["PYTHONPATH"].rpartition(":")[2], LOG_FILE), line)
+        if self.has_timeline:
+            _report({"type": "session", "began": began, "ended": now(), "tests": times})
         assert not failures, failures
 
     async def _run_test(self, name, connect, failures):
@@ -57,6 +58,22 @@ class Suite:
         return ends | test | {"has_passed": name not in failures}
 
 
-def _append_line(path, line):
-    with path.open("a") as file:
-        print(line, file=file)
+async def served(method, target, handler, error_status=500):
+    """Wait for the handler of a request to an application inside the tests, and return its status."""
+    began, status = now(), 200
+    await asyncio.sleep(0.001)
+    try:
+        await handler
+    except OSError:
+        status = error_status
+    await asyncio.sleep(0.001)
+    request = {"type": "request", "process": 1, "method": method, "target": target}
+    _report({**request, "began": began, "ended": now(), "status": status, "size": status, "digest": status})
+    await asyncio.sleep(0.001)
+    return status
+
+
+def _report(entry):
+    if VARIABLE in (variables := environment.get()):
+        with Path(variables["PYTHONPATH"].rpartition(":")[2], LOG_FILE).open("a") as file:
+            print(json.dumps(entry), file=file)

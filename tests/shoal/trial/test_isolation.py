@@ -24,6 +24,7 @@ def first_copy(folder, copied_bytes=0, **options):
     return mock.Mock(
         copied_bytes=copied_bytes,
         engine=None,
+        has_private_copies=True,
         project=DeployableComposeProject(published(), {}),
         scenario=mock.Mock(compose_files=(folder / "compose.yaml",)),
         options=TryCommandOptions(command=("pytest",), folder=str(folder), **options),
@@ -139,6 +140,30 @@ def test_each_reason_for_one_copy_is_asked_for(tmp_path, options, bind, reason):
     ]
     (tmp_path / "inbox").touch()
     os.utime(tmp_path / "inbox", (0, time.time() + TIMEOUT_S))
+    with ExitStack() as clusters:
+        given = hosting.LiveHosting(first, clusters, 0).reason_for_one_copy()
+    assert (given.startswith(reason), bool(given)) == (True, bool(reason))
+
+
+@pytest.mark.parametrize(
+    ("source", "tester", "mounted", "has_port", "reason"),
+    [
+        ("src", "", "tests", False, ""),
+        ("../src", "", "tests", False, "web can write"),
+        ("src", "web", "tests", False, "web can write"),
+        ("src", "", "../cache", False, "the tests start a container that mounts"),
+        ("src", "", "tests", True, "the tests start a container that publishes"),
+    ],
+)
+def test_a_view_keeps_apart_only_the_mounts_within_its_folders(
+    tmp_path, source, tester, mounted, has_port, reason
+):
+    first = first_copy(tmp_path, tester=tester)
+    first.has_private_copies, first.engine = False, mock.Mock()
+    first.real_binds = [Bind("web", (tmp_path / source).resolve(), "/srv", is_writable=True)]
+    first.engine.engine.state = mock.Mock(
+        mounted_paths={(tmp_path / mounted).resolve()}, has_published_ports=has_port
+    )
     with ExitStack() as clusters:
         given = hosting.LiveHosting(first, clusters, 0).reason_for_one_copy()
     assert (given.startswith(reason), bool(given)) == (True, bool(reason))

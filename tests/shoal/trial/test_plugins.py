@@ -1,19 +1,21 @@
-"""Shoal's plugin in a real pytest: it times and selects tests, and changes nothing else."""
+"""Shoal's plugins in a real pytest and Node.js: they time and select tests, and report requests."""
 
 import ast
 import asyncio
 import json
 import os
+import shutil
 import subprocess
 import sys
 import time
 from pathlib import Path
 
 import pytest
-from shoal.trial.stage.pytest_link import parse_timeline, temporary_pytest_link
 
 from shoal.trial.live.views import Views
-from shoal.trial.stage import inside_pytest, pytest_link
+from shoal.trial.stage.plugins import in_pytest, link
+from shoal.trial.stage.plugins.link import temporary_plugin_link
+from shoal.trial.stage.plugins.reports import parse_report
 from shoal.trial.stage.stage import REAL_FOLDERS
 
 TESTS = """
@@ -42,28 +44,28 @@ def run(tmp_path, monkeypatch):
     (tmp_path / "test_b.py").write_text("def test_three(): pass")
     monkeypatch.delenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", raising=False)
 
-    def run_line(line, *only, place=REAL_FOLDERS):
-        with temporary_pytest_link(place.root) as link:
-            asyncio.run(link.begin_run(None, (), only))
-            variables, began = asyncio.run(link.variables_of_command(None, "")), time.monotonic()
+    def run_line(line, *only, place=REAL_FOLDERS, folder=None):
+        with temporary_plugin_link(folder) as plugins:
+            asyncio.run(plugins.begin_run(None, (), only))
+            variables, began = asyncio.run(plugins.variables_of_command(None, "")), time.monotonic()
             subprocess.run(
                 [*place.prefix, "sh", "-ec", line], cwd=tmp_path, env=os.environ | variables, check=True
             )
-            return asyncio.run(link.end_run(None, (), began))
+            return asyncio.run(plugins.end_run(None, began, has_passed=True))
 
     return run_line
 
 
 @pytest.mark.slow
 def test_each_phase_of_each_test_is_timed(run):
-    one, two, _ = run(PYTEST).tests
+    one, two, _ = run(PYTEST).timeline.tests
     assert [(test.name, test.has_passed) for test in (one, two)] == [(ONE, True), (TWO, False)]
     assert 0 < one.began <= one.body_began - 0.05 <= one.body_ended - 0.05 <= one.ended - 0.1
 
 
 @pytest.mark.slow
 def test_a_script_goes_on_after_a_session_without_a_selected_test(run):
-    timeline = run(f"{PYTEST} test_b.py; {PYTEST} test_a.py", ONE)
+    timeline = run(f"{PYTEST} test_b.py; {PYTEST} test_a.py", ONE).timeline
     assert [test.name for test in timeline.tests] == [ONE]
 
 
@@ -72,32 +74,134 @@ def test_a_script_goes_on_after_a_session_without_a_selected_test(run):
     "line", [f"PYTHONPATH=. {PYTEST}", f"{sys.executable} -c pass"], ids=["path", "other"]
 )
 def test_a_command_that_does_not_load_the_plugin_works_as_before(run, line):
-    assert not run(line, ONE).tests
+    assert not run(line, ONE).timeline.tests
 
 
-def test_a_container_keeps_its_own_path_and_gets_nothing_between_runs():
-    with temporary_pytest_link() as link:
-        assert link.container_variables(["PYTHONPATH=/app"]) == {}
-        asyncio.run(link.begin_run(None, (), ()))
-        assert link.container_variables(["PYTHONPATH=/app"])["PYTHONPATH"].startswith("/app:/")
-        assert link.container_variables(["A"])["PYTHONPATH"].startswith("/")
+@pytest.mark.slow
+def test_the_tests_of_xdist_run_one_after_the_other_and_can_be_selected(run):
+    [test] = run(f"{PYTEST} -n 2", ONE).timeline.tests
+    assert (test.name, test.began < test.body_began < test.ended) == (ONE, True)
+
+
+APPLICATIONS = {
+    "flask": """
+from flask import Flask
+from werkzeug.middleware.proxy_fix import ProxyFix
+app = Flask(__name__)
+app.testing, app.wsgi_app = True, ProxyFix(app.wsgi_app)
+app.post("/notes/<int:number>")(lambda number: (str(10 // number), 201))
+post = app.test_client().post
+""",
+    "starlette": """
+import asyncio
+from starlette.applications import Starlette
+from starlette.responses import Response
+from starlette.routing import Mount, Route
+async def add(request): return Response(str(10 // request.path_params["number"]), 201)
+app = Starlette(routes=[Mount("/notes", Starlette(routes=[Route("/{number:int}", add, methods=["POST"])]))])
+async def send(message): pass
+def post(path): asyncio.run(app({"type": "http", "method": "POST", "path": path, "headers": []}, None, send))
+""",
+    "django": """
+import django, django.conf, django.http, django.test, django.urls
+django.conf.settings.configure(ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"])
+django.setup()
+def add(request, number): return django.http.HttpResponse(str(10 // number), status=201)
+urlpatterns = [django.urls.path("notes/<int:number>", add)]
+post = django.test.Client().post
+""",
+}
+REQUESTS = """
+import pytest
+def test_requests():
+    post("/notes/1")
+    with pytest.raises(ZeroDivisionError):
+        post("/notes/0")
+"""
+
+
+def answers_in(report):
+    return [(request.method, request.target, request.status) for request in report.requests]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("framework", APPLICATIONS)
+def test_the_requests_of_a_test_client_are_reported(run, tmp_path, framework):
+    (tmp_path / "test_web.py").write_text(APPLICATIONS[framework] + REQUESTS)
+    report = run(f"{PYTEST} test_web.py")
+    assert answers_in(report) == [("POST", "/notes/1", 201), ("POST", "/notes/0", 500)]
+    [test], first = report.timeline.tests, report.requests[0]
+    assert (first.size, test.body_began < first.began < first.ended < test.body_ended) == (2, True)
+
+
+NODE_TESTS = """
+const http = require("http");
+const server = http.createServer((request, response) => {
+  if (request.url === "/gone") return request.socket.destroy();
+  response.statusCode = 201;
+  response.write("sa");
+  response.end(Buffer.from("ved"));
+});
+server.listen(0, "127.0.0.1", () => {
+  const post = (path) => http.request({ port: server.address().port, host: "127.0.0.1", method: "POST", path });
+  post("/notes?a=1").on("response", (answer) => answer.resume().on("end", () => {
+    post("/gone").on("error", () => server.close()).end();
+  })).end();
+});
+require("fs").writeFileSync("perf-cache-12ab", "the order of Jest");
+require("fs").writeFileSync("other", process.env.NODE_OPTIONS);
+"""
+
+
+@pytest.mark.skipif(not shutil.which("node"), reason="needs Node.js")
+def test_the_requests_to_a_server_in_node_are_reported(run, tmp_path, monkeypatch):
+    monkeypatch.setenv("NODE_OPTIONS", "--no-warnings")
+    (tmp_path / "tests.js").write_text(NODE_TESTS)
+    (folder := tmp_path / "with space").mkdir()
+    began = time.monotonic()
+    report = run("node tests.js", folder=folder)
+    assert answers_in(report) == [("POST", "/notes?a=1", 201), ("POST", "/gone", 0)]
+    first = report.requests[0]
+    assert (first.size, 0 < first.began < first.ended < time.monotonic() - began) == (5, True)
+    assert (tmp_path / "other").read_text().startswith("--no-warnings --require")
+    assert not (tmp_path / "perf-cache-12ab").exists()
+
+
+def test_a_container_gets_only_the_plugins_that_it_has_and_nothing_between_runs():
+    with temporary_plugin_link() as plugins:
+        assert plugins.container_variables(["PYTHONPATH=/app"]) == {}
+        asyncio.run(plugins.begin_run(None, (), ()))
+        passed_on = asyncio.run(plugins.variables_of_command(None, ""))["NODE_OPTIONS"]
+        variables = plugins.container_variables(["PYTHONPATH=/app", f"NODE_OPTIONS={passed_on}"])
+        assert variables["PYTHONPATH"] == f"/app:{link.MOUNTED}"
+        assert variables["NODE_OPTIONS"] == f"--require {link.MOUNTED}/shoal-try.cjs"
+        assert plugins.container_variables([], "a-service-without-the-files") == {}
 
 
 def test_sessions_side_by_side_and_broken_lines_give_no_timeline():
     test = {"name": "a", "began": 1, "body_began": 1, "body_ended": 2, "ended": 2, "has_passed": True}
-    line = json.dumps({"began": 0, "ended": 3, "tests": [test]}).encode()
-    counts = [len(parse_timeline(lines, 0).tests) for lines in ([line], [line, line], [line, line[:9]])]
-    assert counts == [1, 0, 0]
+    line = json.dumps({"type": "session", "began": 0, "ended": 3, "tests": [test]}).encode()
+    reports = [parse_report(lines, 0) for lines in ([line], [line, line], [line, line[:9]])]
+    assert [len(report.timeline.tests) for report in reports] == [1, 0, 0]
+
+
+@pytest.mark.parametrize(
+    ("processes", "more", "count"), [("112", [], 3), ("121", [], 0), ("111", [b'{"type": "cut"}'], 0)]
+)
+def test_requests_of_processes_side_by_side_or_in_a_cut_log_do_not_count(processes, more, count):
+    request = {"type": "request", "method": "GET", "target": "/", "status": 200, "size": 0, "digest": 0}
+    lines = [
+        json.dumps({**request, "process": int(process), "began": at, "ended": at + 0.5}).encode()
+        for at, process in enumerate(processes)
+    ]
+    assert len(parse_report([*lines, *more], 0).requests) == count
 
 
 def test_the_plugin_suits_an_old_python_and_has_the_names_of_the_link():
-    source = Path(inside_pytest.__file__).read_text()
+    source = Path(in_pytest.__file__).read_text()
     ast.parse(source, feature_version=(3, 6))
     assert "__future__" not in source
-    assert (inside_pytest.VARIABLE, inside_pytest.TIMES_FILE) == (
-        pytest_link.VARIABLE,
-        pytest_link.TIMES_FILE,
-    )
+    assert (in_pytest.VARIABLE, in_pytest.LOG_FILE) == (link.VARIABLE, link.LOG_FILE)
 
 
 @pytest.mark.slow
@@ -105,5 +209,6 @@ def test_the_plugin_suits_an_old_python_and_has_the_names_of_the_link():
 def test_the_plugin_works_in_the_view_of_a_further_copy(run, tmp_path, tmp_path_factory):
     views, clusters = Views(tmp_path, tmp_path), tmp_path_factory.mktemp("clusters")
     views.take_snapshot(clusters / "first")
-    with views.open_view(clusters / "second", []) as (place, _):
-        assert [test.name for test in run(PYTEST, ONE, place=place).tests] == [ONE]
+    (shared := clusters / "second/tests").mkdir(parents=True)
+    with views.open_view(clusters / "second", [], [shared]) as (place, _):
+        assert [test.name for test in run(PYTEST, ONE, place=place, folder=shared).timeline.tests] == [ONE]

@@ -94,6 +94,18 @@ def test_one_copy_makes_all_experiments_and_says_why(keys, note):
     assert note in "".join(result.notes)
 
 
+@pytest.mark.parametrize(("busy_cores", "copies"), [(0.1, 4), (1.5, 2)])
+def test_tests_that_keep_the_cores_busy_get_few_copies(busy_cores, copies):
+    project = notes(Web.service(), busy_cores=busy_cores)
+
+    async def slow_tests(connect, tests=project.tests):
+        await tests(connect)
+        await asyncio.sleep(10)
+
+    project.tests = slow_tests
+    assert project.tried(copies=4).copies == copies
+
+
 def test_a_busy_machine_is_named_at_once_and_its_experiment_is_repeated_at_the_end():
     project = notes(Web.service(attempts=2), busy_until_s=9)
     assert ids_of(project.tried("*lose reply to*", "db: *")) == [RETRY]

@@ -47,9 +47,8 @@ def _plugin_files() -> dict[str, str]:
 
 
 @contextmanager
-def temporary_plugin_link(root: str = "/") -> Iterator[PluginLink]:
-    """Provide the plugins in a temporary folder, for tests that see the folder ``root`` as their `/`."""
-    parent = Path(root, os.path.realpath(tempfile.gettempdir()).lstrip("/"))
+def temporary_plugin_link(parent: Path | None = None) -> Iterator[PluginLink]:
+    """Provide the plugins in a temporary folder."""
     with tempfile.TemporaryDirectory(prefix="shoal-try-", dir=parent, ignore_cleanup_errors=True) as private:
         folder = Path(private, "plugin")
         (folder / _METADATA).mkdir(parents=True)
@@ -57,20 +56,20 @@ def temporary_plugin_link(root: str = "/") -> Iterator[PluginLink]:
             (folder / name).write_text(text)
         for path in (folder, *folder.rglob("*")):
             path.chmod(0o755 if path.is_dir() else 0o666 if path.name == LOG_FILE else 0o644)
-        yield PluginLink(folder, f"/{folder.relative_to(root)}")
+        yield PluginLink(folder)
 
 
 class PluginLink:
     """The plugins of one stage. They are in the tests' environment only from ``begin_run`` to ``end_run``."""
 
-    def __init__(self, folder: Path, path_for_tests: str) -> None:
-        self._log, self._path_for_tests = folder / LOG_FILE, path_for_tests
+    def __init__(self, folder: Path) -> None:
+        self._log, self._folder = folder / LOG_FILE, str(folder)
         self._wanted: str | None = None
         self._prepared: list[str] = []
         """The containers of services that have the plugins in this run."""
         self._silent_passes: Counter[str] = Counter()
         self.container_mounts: Sequence[Mapping[str, Any]] = (
-            {"Type": "bind", "Source": path_for_tests, "Target": MOUNTED},
+            {"Type": "bind", "Source": self._folder, "Target": MOUNTED},
         )
         """The mounts for a container that the tests create, in the form of the Engine API."""
 
@@ -87,7 +86,7 @@ class PluginLink:
     async def variables_of_command(self, docker: DockerClient, container: str) -> dict[str, str]:
         """Return further variables for the user's command in a container, or with "" on this machine."""
         if not container:
-            return self._variables(os.environ, self._path_for_tests)
+            return self._variables(os.environ, self._folder)
         if container not in self._prepared:
             return {}
         answer = await docker.send_container_request(container, "GET", "/json")
@@ -98,7 +97,7 @@ class PluginLink:
         if self._wanted is None:
             return {}
         # Compose can pass these variables on from this machine, and Node.js fails on a missing file.
-        node_options = earlier.get("NODE_OPTIONS", "").replace(_requiring(self._path_for_tests), "")
+        node_options = earlier.get("NODE_OPTIONS", "").replace(_requiring(self._folder), "")
         return {
             "PYTHONPATH": ":".join(filter(None, (earlier.get("PYTHONPATH"), folder))),
             "NODE_OPTIONS": f"{node_options} {_requiring(folder)}".strip(),
@@ -108,7 +107,7 @@ class PluginLink:
     async def begin_run(self, docker: DockerClient, containers: Sequence[str], only: Sequence[str]) -> None:
         """Have pytest run only some tests, or with none all. It may run in these containers of services."""
         self._wanted, self._prepared = json.dumps(list(only)), []
-        with suppress(OSError):  # the tests may have emptied the temporary folder
+        with suppress(OSError):  # the tests may have removed it
             self._log.write_bytes(b"")
         command = "sh", "-c", _WRITE_FILES, COPIED, *itertools.chain(*_plugin_files().items())
         for container in containers:
