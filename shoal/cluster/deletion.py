@@ -7,6 +7,7 @@ import shutil
 import threading
 from pathlib import Path
 
+from shoal.cluster.directories import mountable_directory_of
 from shoal.cluster.record import ClusterError
 from shoal.linux.root_advice import as_root
 
@@ -19,6 +20,11 @@ def delete_cluster_directory(directory: Path) -> None:
     """
     # The record goes first, so that a half-deleted cluster never resumes.
     (directory / "cluster.json").unlink(missing_ok=True)
+    _delete_directory(mountable_directory_of(directory))
+    _delete_directory(directory)
+
+
+def _delete_directory(directory: Path) -> None:
     with contextlib.suppress(RecursionError):  # rmtree recurses only 1,000 levels deep
         shutil.rmtree(directory, ignore_errors=True)
     if not directory.exists():

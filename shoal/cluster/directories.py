@@ -100,6 +100,14 @@ def cluster_directory_path(name: str) -> Path:
     return next(iter(existing_cluster_directories(name)), home(name) / name)
 
 
+def mountable_directory_of(cluster_directory: Path) -> Path:
+    """Return the folder for a cluster's files that containers mount. It is deleted with the cluster.
+
+    No container can mount a part of the cluster's own directory, which has its control sockets.
+    """
+    return cluster_directory.with_name(f"_{cluster_directory.name}.mounts")
+
+
 def make_private_directory(path: Path) -> None:
     """Make a directory that only the user can open. Raises ClusterError if it belongs to another user."""
     path.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -38,7 +38,7 @@ from shoal.trial.stage.turns import Turns
 from shoal.trial.worker import CopyWorker
 
 WITHOUT_PLUGINS = (
-    "the tests fail with Shoal's plugins for pytest and Node.js, so they ran without: each experiment ran "
+    "the tests fail with Shoal's plugins for Python and Node.js, so they ran without: each experiment ran "
     "all tests, and Shoal saw no request to an application inside them"
 )
 

@@ -259,6 +259,7 @@ def test_further_copies_serve_a_script_and_write_only_to_their_own_folders(proje
     project.program = ("-c", ALWAYS_ROOM)
     result = project.try_script(script, *OF_STORE, "--copies", "2")
     assert (result["copies"], errors(result), result["undecided"]) == (2, [], [])
+    assert not list(Path(os.environ["SHOAL_HOME"]).glob("*.mounts"))
     assert len(set((project.folder / "engines").read_text().split())) == 1
 
 

@@ -13,6 +13,7 @@ from shoal.cluster.calls.entries import (
     has_size_like,
     is_same_statement,
     is_troubled,
+    is_work,
     link_of,
     served_until,
     verb_and_table,
@@ -64,11 +65,43 @@ def was_taken_for_success(request: Call, run: UserTestsResult, usual: UsualCalls
     return step in itertools.pairwise(map(usual.key_of, usual.runs[-1].requests))
 
 
-def doubt_about_success(request: Call, run: UserTestsResult, site: CallSite, usual: UsualCalls) -> str:
-    """Say why the usual status of a request may not claim that a write was done; "" if it does."""
+def has_overlooked_error(lost_reply: FaultedRun, site: CallSite, usual: UsualCalls) -> bool:
+    """Return whether a request has answered as usual after a lost reply, without a retry or a look-up.
+
+    A lost request looks the same to it. So its answer to that holds no error either, whatever its size.
+    """
+    run, _, hit = lost_reply
+    request = site.request_behind(hit, run.tree)
+    if run.problem or request is None or not usual.is_usual_answer(request):
+        return False
+
+    def count_calls_to_target(one: UserTestsResult, parent: Call) -> int:
+        own = (call for call in one.calls if is_work(call) and one.tree.parent_of(call) is parent)
+        return sum(call.callee == hit.callee and verb_and_table(call)[1:] == table for call in own)
+
+    table, whole = verb_and_table(hit)[1:], usual.runs[-1]
+    examples = [call for call in whole.calls if is_work(call) and site.has_kind_of(call)][site.skip :]
+    usual_request = whole.tree.parent_of(examples[0]) if examples else None
+    if usual_request is None or usual_request.reply_size != request.reply_size:
+        return False
+    return count_calls_to_target(run, request) <= count_calls_to_target(whole, usual_request)
+
+
+def doubt_about_success(
+    request: Call,
+    run: UserTestsResult,
+    site: CallSite,
+    usual: UsualCalls,
+    lost_reply: FaultedRun | None = None,
+) -> str:
+    """Say why the usual status of a request may not claim that a write was done; "" if it does.
+
+    ``lost_reply`` is a control in which the write has arrived, but not its reply.
+    """
     if (site.traits.is_web or site.is_effect_unknown) and not site.serves_write:
         return "it makes that call for a read, so the call may be a query"
-    if not was_taken_for_success(request, run, usual):
+    is_overlooked = lost_reply is not None and has_overlooked_error(lost_reply, site, usual)
+    if not (is_overlooked or was_taken_for_success(request, run, usual)):
         return f"its answer had status {request.status}, but may have held an error"
     return ""
 
@@ -98,6 +131,23 @@ class Aftermath:
     site: CallSite
     tree: CallTree
     baseline: FaultFreeBaseline
+    lost_reply: FaultedRun | None = None
+    """A control for an answer of an unusual size, in which only the write's reply was lost."""
+
+    @property
+    def doubt_about_success(self) -> str | None:
+        """Why the request's usual status may claim nothing; None if it was not reported as done."""
+        faulted, site, usual = self.faulted, self.site, self.baseline.usual
+        request = request_reported_as_done(faulted, site, usual)
+        if request is None:
+            return None
+        return doubt_about_success(request, faulted.run, site, usual, self.lost_reply)
+
+    def needs_lost_reply(self) -> bool:
+        """Return whether only the size of an answer keeps it from counting as a false success."""
+        site = self.site
+        is_suitable = bool(site.kind) and site.is_awaited and site.serves_write
+        return is_suitable and bool(self.doubt_about_success) and not self.has_write_arrived()
 
     @cached_property
     def request(self) -> Call | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from shoal.trial.evidence.hidden_errors import ErrorHidden, has_ignored_error
-from shoal.trial.evidence.lost_writes import Aftermath, doubt_about_success, request_reported_as_done
+from shoal.trial.evidence.lost_writes import Aftermath, request_reported_as_done
 from shoal.trial.evidence.retries import count_attempts, fails_without_retry, find_retry, is_retry_storm
 from shoal.trial.evidence.runs import describe_failure
 from shoal.trial.findings import NotTested, Unexplained
@@ -77,18 +77,15 @@ def judge_failed_calls(seen: CallsFailed, case: Case) -> Iterator[Conclusion]:
 
 def suspected_kind(aftermath: Aftermath) -> str:
     """Return "false-success" or "half-done" for as long as nothing has made up for a failed write."""
-    faulted, site, usual = aftermath.faulted, aftermath.site, aftermath.baseline.usual
-    request = request_reported_as_done(faulted, site, usual)
-    if request is not None and not doubt_about_success(request, faulted.run, site, usual):
+    if aftermath.doubt_about_success == "":
         return "" if aftermath.has_write_arrived() else "false-success"
     return "half-done" if aftermath.staying_writes() else ""
 
 
 def judge_failed_write(seen: WriteFailed, case: Case) -> Iterator[Conclusion]:
     """Report a request that claims a write which it has not made, or that has made only some writes."""
-    site, faulted = case.site, seen.aftermath.faulted
-    request = request_reported_as_done(faulted, site, case.usual)
-    if request is not None and (doubt := doubt_about_success(request, faulted.run, site, case.usual)):
+    site = case.site
+    if doubt := seen.aftermath.doubt_about_success:
         yield Remark(f"{site.link.caller} may hide a failed {site.kind or 'call'}, but {doubt}.")
     kind = suspected_kind(seen.aftermath)
     if kind == "half-done":

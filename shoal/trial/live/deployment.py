@@ -30,7 +30,6 @@ from shoal.trial.live.running_services import RunningServices
 from shoal.trial.live.tests_engine import (
     LiveTestsEngine,
     engine_for_tests,
-    folder_for_tests,
     take_local_image,
 )
 from shoal.trial.options import TryCommandOptions
@@ -76,6 +75,8 @@ class Deployment:
     real_binds: list[Bind] = field(default_factory=list)
     """The mounts of the user's paths that have got no private copy, or whose written files outlast it."""
     has_private_copies: bool = False
+    plugins_folder: Path | None = None
+    """Where the plugins for the tests must lie; None for any temporary folder."""
     view_copies: Mapping[Path, Path] | None = None
     """For each folder of the user, the copy that tests in a view see there; None without a view."""
     copied_bytes: int = 0
@@ -108,7 +109,7 @@ class Deployment:
                 await run.start_observers_and_traffic(snapshot_every_s=IDLE_PAUSE_S, records_outages=False)
                 stage = Stage(run, calls, self.project, self.options, self.tests_place)
                 stage.renew = services.renew
-                with temporary_plugin_link(folder_for_tests(self.cluster)) as stage.plugins:
+                with temporary_plugin_link(self.plugins_folder) as stage.plugins:
                     async with self._serving_tests(stage, services, stage.plugins):
                         yield stage
             finally:

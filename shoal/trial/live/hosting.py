@@ -50,8 +50,7 @@ from shoal.trial.live.sharing import (
     shared_by_tests,
     written_by_tests,
 )
-from shoal.trial.live.tests_engine import folder_for_tests
-from shoal.trial.live.views import Views
+from shoal.trial.live.views import Views, plugins_folder_of_view
 from shoal.trial.plan.layout import published_ports, scenario_for_compose_project
 from shoal.trial.runner import ExperimentRunner
 from shoal.trial.stage.copies import StartProject
@@ -274,11 +273,10 @@ class LiveHosting:
         listeners: list[socket.socket] = []
         if self._has_local_tests:
             directory = cluster_directory_path(cluster)
-            view = self._views.open_view(directory, ports, [folder_for_tests(cluster)])
+            view = self._views.open_view(directory, ports)
             deployment.tests_place, listeners = owned.enter_context(view)
-            deployment.view_copies = copies = (
-                self._views.copies_in(directory) if self._folders_of_views else {}
-            )
+            copies = self._views.copies_in(directory) if self._folders_of_views else {}
+            deployment.view_copies, deployment.plugins_folder = copies, plugins_folder_of_view(directory)
             deployment.project = dataclasses.replace(project, model=with_binds_in_copies(model, copies))
         self._images.copy_to(cluster, project)
         return deployment, listeners

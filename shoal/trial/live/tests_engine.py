@@ -81,11 +81,9 @@ class LiveTestsEngine:
         self.engine.state.settings.declarations.is_fixed = True
 
 
-def folder_for_tests(cluster: str) -> Path:
-    """Return the folder for what Shoal gives the tests of a cluster, even in a view. Raises OSError."""
-    folder = cluster_directory_path(cluster).resolve() / "tests"
-    folder.mkdir(mode=0o700, exist_ok=True)
-    return folder
+def engine_folder_of(cluster_directory: Path) -> Path:
+    """Return the folder for the socket and the commands of a cluster's tests. A view shows it as it is."""
+    return cluster_directory / "tests"
 
 
 @asynccontextmanager
@@ -96,7 +94,8 @@ async def engine_for_tests(cluster: str, settings: EngineSettings) -> AsyncItera
     }
     async with AsyncExitStack() as opened:
         try:
-            socket = folder_for_tests(cluster) / "docker.sock"
+            socket = engine_folder_of(cluster_directory_path(cluster)) / "docker.sock"
+            socket.parent.mkdir(0o700, exist_ok=True)
             variables = write_commands(socket.with_name("commands"), socket)
             engine = await opened.enter_async_context(serving(socket, sockets, settings))
         except OSError as error:

@@ -10,10 +10,12 @@ from collections.abc import Collection
 from contextlib import AbstractContextManager
 from pathlib import Path
 
+from shoal.cluster.directories import mountable_directory_of
 from shoal.linux.private_view import Layout
 from shoal.machine.cache import cache_folder
 from shoal.trial.live.folder_copy import copy_folder
 from shoal.trial.live.isolated_tests import isolated_tests
+from shoal.trial.live.tests_engine import engine_folder_of
 from shoal.trial.stage.stage import TestsPlace
 
 
@@ -47,30 +49,32 @@ class Views:
 
     def copies_in(self, cluster_directory: Path) -> dict[Path, Path]:
         """Return for each copied folder where the view of a cluster has its copy."""
-        scratch = _scratch_of(cluster_directory)
-        return {folder: scratch / f"copy-{number}" for number, folder in enumerate(self.copied)}
+        mountable = mountable_directory_of(cluster_directory.resolve())
+        return {folder: mountable / f"copy-{number}" for number, folder in enumerate(self.copied)}
 
     def open_view(
-        self, cluster_directory: Path, ports: list[int], shared: Collection[Path] = ()
+        self, cluster_directory: Path, ports: list[int]
     ) -> AbstractContextManager[tuple[TestsPlace, list[socket.socket]]]:
-        """Return the context of a new view, whose files lie in the directory of a cluster.
-
-        It shows the ``shared`` folders as they are, so that their sockets work.
-        """
+        """Return the context of a new view, whose files lie in or beside the directory of a cluster."""
+        directory = cluster_directory.resolve()
+        mountable_directory_of(directory).mkdir(0o700, parents=True)
+        shared = [engine_folder_of(directory), plugins_folder_of_view(directory)]
         copies = {str(folder): str(folder) for folder in shared}
-        for folder, copy in self.copies_in(cluster_directory).items():
+        for folder in shared:
+            folder.mkdir(0o700, parents=True, exist_ok=True)
+        for folder, copy in self.copies_in(directory).items():
             copy_folder(self._snapshots[folder], copy, (), self.cancelled)
             copies[str(folder)] = str(copy)
-            for inner in (
-                path for path in shared if path.is_relative_to(folder)
-            ):  # a snapshot has no cluster
-                (copy / inner.relative_to(folder)).mkdir(parents=True, exist_ok=True)
-        overlaid, scratch = [*map(str, self._overlaid)], str(_scratch_of(cluster_directory))
+            for path in shared:
+                if path.is_relative_to(folder):  # the snapshot lacks Shoal's own folders
+                    (copy / path.relative_to(folder)).mkdir(parents=True, exist_ok=True)
+        overlaid, scratch = [*map(str, self._overlaid)], str(directory / "view")
         return isolated_tests(Layout(str(self._working_directory), copies, overlaid, scratch, ports))
 
 
-def _scratch_of(cluster_directory: Path) -> Path:
-    return cluster_directory.resolve() / "view"
+def plugins_folder_of_view(cluster_directory: Path) -> Path:
+    """Return a folder that is the same inside a view and outside, and that containers can mount."""
+    return mountable_directory_of(cluster_directory.resolve()) / "plugins"
 
 
 def _common_folders() -> list[Path]:

@@ -181,6 +181,10 @@ class _Planner:
         if is_inside and any(site.is_write and not site.parent for site in sites):
             what = f"what the application inside the tests leaves half done in {link.callee}"
             self._leave_out(what, "Shoal sees no request for some of its writes")
+        for_writes = [site for site in sites if site.serves_write]
+        if is_inside and for_writes and not any(site.is_write for site in for_writes):
+            what = f"the writes of the application inside the tests to {link.callee}"
+            self._leave_out(what, "its requests commit none, as when the tests roll back a transaction")
         if link.caller == TESTS:
             if link.callee in self._baseline.stores_of_tests:
                 what = f"the timeout of {TESTS} for connecting to {link.callee}"

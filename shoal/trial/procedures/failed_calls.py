@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import dataclasses
 import itertools
 
 from msgspec import structs
 
 from shoal.scenario.schema import model
-from shoal.scenario.schema.call_fault_steps import AnswerStep, LoseRequestStep
+from shoal.scenario.schema.call_fault_steps import AnswerStep, LoseReplyStep, LoseRequestStep
 from shoal.trial.evidence.answers import has_met_error
 from shoal.trial.evidence.lost_writes import Aftermath, attempts_to_fail
 from shoal.trial.evidence.runs import FaultedRun
@@ -80,8 +81,11 @@ async def _examine_failed_write(trial: Trial, faulted: FaultedRun, step: model.A
     if kind and (known := trial.known(kind, *site.link, site.kind, place_of(site))):
         trial.note(KnownCause([known]))
     else:
-        await stage.wait_until(lambda: not suspected_kind(aftermath()), settle_s, POLL_S)
+        await stage.wait_until(lambda: not _is_suspect(aftermath()), settle_s, POLL_S)
         seen = WriteFailed(aftermath())
+        if seen.aftermath.needs_lost_reply():
+            faulted = await _lose_reply_instead(trial)
+            seen = WriteFailed(dataclasses.replace(seen.aftermath, lost_reply=faulted))
         kind = suspected_kind(seen.aftermath)
         if kind == "false-success":
             with confirming(f"{site.link.caller} reported success without its write"):
@@ -91,6 +95,17 @@ async def _examine_failed_write(trial: Trial, faulted: FaultedRun, step: model.A
         await leave_wrong_data(trial)
     else:
         await recover_from_call_fault(trial, faulted)
+
+
+def _is_suspect(aftermath: Aftermath) -> bool:
+    return bool(suspected_kind(aftermath)) or aftermath.needs_lost_reply()
+
+
+async def _lose_reply_instead(trial: Trial) -> FaultedRun:
+    await leave_wrong_data(trial)
+    await trial.begin()
+    with confirming(f"{trial.site.link.caller} answered with its usual status without its write"):
+        return await trial.run_with_call_fault(LoseReplyStep(times=1, **trial.scope_of(trial.site)))
 
 
 async def _try_again(trial: Trial, first: WriteFailed, step: model.AnyStep) -> WriteFailed:

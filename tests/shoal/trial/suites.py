@@ -6,7 +6,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from shoal.trial.stage.plugins.link import LOG_FILE, VARIABLE
+from shoal.trial.stage.plugins.inside.log import LOG_FILE, VARIABLE
 
 environment = ContextVar("environment")
 """The variables that Shoal has given the running command."""
@@ -59,18 +59,20 @@ class Suite:
 
 
 async def served(method, target, handler, error_status=500):
-    """Wait for the handler of a request to an application inside the tests, and return its status."""
-    began, status = now(), 200
+    """Serve a request inside the tests. Return the handler's body if it has one, or else the status."""
+    began, status, body = now(), 200, None
     await asyncio.sleep(0.001)
     try:
-        await handler
+        body = await handler
     except OSError:
         status = error_status
     await asyncio.sleep(0.001)
     request = {"type": "request", "process": 1, "method": method, "target": target}
-    _report({**request, "began": began, "ended": now(), "status": status, "size": status, "digest": status})
+    _report(
+        {**request, "began": began, "ended": now(), "status": status, "size": len(str(body)), "digest": 0}
+    )
     await asyncio.sleep(0.001)
-    return status
+    return body or status
 
 
 def _report(entry):

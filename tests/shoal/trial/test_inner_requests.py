@@ -6,7 +6,7 @@ from contextlib import suppress
 import pytest
 
 from shoal.trial.runner import WITHOUT_PLUGINS
-from shoal.trial.stage.plugins.link import VARIABLE
+from shoal.trial.stage.plugins.inside.log import VARIABLE
 from tests.shoal.trial.applications import Client, Web, new_name, notes, store
 from tests.shoal.trial.simulated import Service, SimulatedProject, exact_ids_of, gaps_of
 from tests.shoal.trial.suites import Suite, environment, served, without_calls
@@ -69,6 +69,40 @@ def test_the_answer_tells_a_hidden_error_from_a_careless_test(write, keys, expec
     assert ("the tests' own calls to web" in gaps_of(result)) == (not has_timeline)
 
 
+async def answer_with_stored(db, name):
+    await swallow(db, name)
+    return "a-note" if await db("LLEN", name) else "no notes so far"
+
+
+async def answer_with_error(db, name):
+    try:
+        await push(db, name)
+    except OSError:
+        return "the store has failed"
+    return "a-note"
+
+
+async def answer_after_look_up(db, name):
+    try:
+        await push(db, name)
+    except OSError:
+        return "a-note" if await db("LLEN", name) else "the store has failed"
+    return "a-note"
+
+
+@pytest.mark.parametrize(
+    ("handler", "kinds"),
+    [(answer_with_stored, ["false-success"]), (answer_with_error, []), (answer_after_look_up, [])],
+)
+def test_a_lost_reply_tells_stale_data_from_an_error_in_the_body(handler, kinds):
+    async def add(connect):
+        assert await served("PUT", "/notes", handler(client_of(connect), new_name())) == "a-note"
+
+    tried = SimulatedProject({"web": Service(published_store)}, Suite({"a.py::add": add}))
+    result = tried.tried("*lose each RPUSH")
+    assert ([found.kind for found in result.findings], bool(result.unexplained)) == (kinds, not kinds)
+
+
 def test_nothing_is_awaited_after_the_tests_if_no_service_could_repair_a_write():
     result = project(swallow).tried("*lose*", settle_s=300)
     assert result.lasted_s < 100
@@ -105,6 +139,14 @@ def test_a_refusal_that_other_tests_expect_still_reports_the_error(has_timeline)
     tests = Suite({"a.py::wrong": wrong_password, "a.py::right": log_in}, has_timeline=has_timeline)
     result = SimulatedProject({"web": Service(published_store)}, tests).tried("*lose*")
     assert (exact_ids_of(result), result.unexplained, len(result.rows)) == ([], (), 2)
+
+
+def test_requests_that_commit_no_write_are_named():
+    async def add(connect):
+        await served("POST", "/notes", client_of(connect)("LLEN", "notes"))
+
+    result = SimulatedProject({"web": Service(published_store)}, Suite({"a.py::add": add})).tried("*LLEN")
+    assert "the writes of the application inside the tests to web" in gaps_of(result)
 
 
 def test_a_mock_server_in_the_tests_is_no_application():

@@ -82,11 +82,12 @@ async def test_only_an_explicit_path_must_be_readable(watch, tmp_path, monkeypat
     "output",
     [
         "FAIL j/a.test.js (5.3 s)\n  \u25cf Console\n  \u25cf shop \u203a pays\n",
+        " FAIL  j/a.test.js (5.3 s)\n    \u2715 pays (97 ms)\n",
         "  shop\n    1) pays\n\n  1 failing\n\n  1) shop\n       cart\n         pays:\n     Error:\n",
         "  \u2718  1 [chromium] \u203a a.spec.js:1:95 \u203a shop \u203a pays (retry #1) (231ms)\n",
         "  1) a.spec.js:1:95 \u203a pays \u2500\u2500\n",
     ],
-    ids=["Jest", "Mocha", "Playwright", "Playwright in CI"],
+    ids=["Jest", "Jest in color", "Mocha", "Playwright", "Playwright in CI"],
 )
 def test_the_output_of_javascript_runners_names_the_test(output):
     named = failed_tests(output)

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.trial.live.views import Views
-from shoal.trial.stage.plugins import in_pytest, link
+from shoal.trial.live.views import Views, plugins_folder_of_view
+from shoal.trial.stage.plugins import inside, link
 from shoal.trial.stage.plugins.link import temporary_plugin_link
 from shoal.trial.stage.plugins.reports import parse_report
 from shoal.trial.stage.stage import REAL_FOLDERS
@@ -134,6 +134,31 @@ def test_the_requests_of_a_test_client_are_reported(run, tmp_path, framework):
     assert (first.size, test.body_began < first.began < first.ended < test.body_ended) == (2, True)
 
 
+UNITTEST = """
+import time, unittest
+class Notes(django.test.SimpleTestCase):
+    def setUp(self): time.sleep(0.05)
+    def test_add(self): post("/notes/1")
+    def test_skip(self): self.skipTest("")
+"""
+ADD = "test_web::test_web.Notes.test_add"
+
+
+@pytest.mark.parametrize("only", [(), (ADD,)])
+def test_unittest_times_and_selects_its_tests_and_reports_their_requests(run, tmp_path, only):
+    (tmp_path / "test_web.py").write_text(APPLICATIONS["django"] + UNITTEST)
+    report = run(f"{sys.executable} -m unittest test_web", *only)
+    tests, [request] = report.timeline.tests, report.requests
+    assert [test.has_passed for test in tests] == ([True] if only else [True, False])
+    assert (tests[0].name, tests[0].began + 0.05 <= tests[0].body_began < request.began) == (ADD, True)
+
+
+def test_the_sitecustomize_of_the_user_still_runs(run, tmp_path):
+    (tmp_path / "sitecustomize.py").write_text("import builtins; builtins.was_run = True")
+    check = "import sys; assert was_run and 'unittest' not in sys.modules"
+    run(f'PYTHONPATH=$PYTHONPATH:$PWD {sys.executable} -c "{check}"')
+
+
 NODE_TESTS = """
 const http = require("http");
 const server = http.createServer((request, response) => {
@@ -143,7 +168,8 @@ const server = http.createServer((request, response) => {
   response.end(Buffer.from("ved"));
 });
 server.listen(0, "127.0.0.1", () => {
-  const post = (path) => http.request({ port: server.address().port, host: "127.0.0.1", method: "POST", path });
+  const { port } = server.address();
+  const post = (path) => http.request({ port, host: "127.0.0.1", method: "POST", path });
   post("/notes?a=1").on("response", (answer) => answer.resume().on("end", () => {
     post("/gone").on("error", () => server.close()).end();
   })).end();
@@ -197,11 +223,13 @@ def test_requests_of_processes_side_by_side_or_in_a_cut_log_do_not_count(process
     assert len(parse_report([*lines, *more], 0).requests) == count
 
 
-def test_the_plugin_suits_an_old_python_and_has_the_names_of_the_link():
-    source = Path(in_pytest.__file__).read_text()
-    ast.parse(source, feature_version=(3, 6))
+@pytest.mark.parametrize(
+    "file", sorted(Path(inside.__file__).parent.glob("*.py")), ids=lambda file: file.name
+)
+def test_the_plugins_suit_an_old_python(file):
+    ast.parse(source := file.read_text(), feature_version=(3, 6))
     assert "__future__" not in source
-    assert (in_pytest.VARIABLE, in_pytest.LOG_FILE) == (link.VARIABLE, link.LOG_FILE)
+    assert "from shoal" not in source
 
 
 @pytest.mark.slow
@@ -209,6 +237,6 @@ def test_the_plugin_suits_an_old_python_and_has_the_names_of_the_link():
 def test_the_plugin_works_in_the_view_of_a_further_copy(run, tmp_path, tmp_path_factory):
     views, clusters = Views(tmp_path, tmp_path), tmp_path_factory.mktemp("clusters")
     views.take_snapshot(clusters / "first")
-    (shared := clusters / "second/tests").mkdir(parents=True)
-    with views.open_view(clusters / "second", [], [shared]) as (place, _):
+    shared = plugins_folder_of_view(clusters / "second")
+    with views.open_view(clusters / "second", []) as (place, _):
         assert [test.name for test in run(PYTEST, ONE, place=place, folder=shared).timeline.tests] == [ONE]

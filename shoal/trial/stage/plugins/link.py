@@ -1,7 +1,7 @@
-"""Brings Shoal's plugins to the pytest or Node.js in the user's command, and reads what they have seen.
+"""Brings Shoal's plugins to Python and Node.js in the user's command, and reads what they have seen.
 
-Only PYTHONPATH leads to the plugin for pytest, and an entry point there loads it. So a command that sets its
-own PYTHONPATH merely runs without the plugin, whereas a name in PYTEST_PLUGINS would make it fail.
+Only PYTHONPATH leads to the plugins for Python, and files there load them. So a command that sets its own
+PYTHONPATH merely runs without them, whereas a name in PYTEST_PLUGINS would make it fail.
 """
 
 from __future__ import annotations
@@ -18,10 +18,9 @@ from pathlib import Path
 from typing import Any
 
 from shoal.scenario.docker.client import DockerClient, ok
+from shoal.trial.stage.plugins.inside.log import LOG_FILE, VARIABLE
 from shoal.trial.stage.plugins.reports import PluginReport, parse_report
 
-VARIABLE, LOG_FILE = "SHOAL_TRY_TESTS", "log"
-"""The plugins have the same names. They cannot be imported here, because Shoal does not need pytest."""
 MOUNTED = "/.shoal-try"
 """The plugins' folder in a container that the tests create."""
 COPIED = "/dev/shm/shoal-try"  # noqa: S108 - every user can write there, even in a read-only container
@@ -29,19 +28,23 @@ COPIED = "/dev/shm/shoal-try"  # noqa: S108 - every user can write there, even i
 BYTES_MAX = 16 << 20
 SILENT_PASSES_MAX = 2
 """A service gets no more plugins once they have seen nothing in so many passes. Each run pays two execs."""
-_MODULE, _METADATA, _SCRIPT = "shoal_try_plugin", "shoal_try_plugin-1.dist-info", "shoal-try.cjs"
-_WRITE_FILES = f"""mkdir -p "$0/{_METADATA}" && cd "$0" || exit
+_PACKAGE, _METADATA, _SCRIPT = "shoal_try", "shoal_try-1.dist-info", "shoal-try.cjs"
+_WRITE_FILES = f"""mkdir -p "$0/{_PACKAGE}" "$0/{_METADATA}" && cd "$0" || exit
 while [ $# -gt 0 ]; do printf %s "$2" >"$1" || exit; shift 2; done; chmod -R a+rX .; chmod 666 {LOG_FILE}"""
 
 
 @cache
 def _plugin_files() -> dict[str, str]:
+    sources = Path(__file__).with_name("inside")
+    modules = {f"{_PACKAGE}/{file.name}": file.read_text() for file in sources.glob("*.py")}
     return {
-        f"{_MODULE}.py": Path(__file__).with_name("in_pytest.py").read_text(),
-        f"{_METADATA}/METADATA": "Metadata-Version: 2.1\nName: shoal-try-plugin\nVersion: 1\n",
-        f"{_METADATA}/entry_points.txt": f"[pytest11]\nshoal_try = {_MODULE}\n",
-        "__pycache__": "",  # no folder, so that a container's user leaves no file that only she can remove
-        _SCRIPT: Path(__file__).with_name("in_node.js").read_text(),
+        "sitecustomize.py": modules.pop(f"{_PACKAGE}/at_start.py"),
+        **modules,
+        f"{_METADATA}/METADATA": "Metadata-Version: 2.1\nName: shoal-try\nVersion: 1\n",
+        f"{_METADATA}/entry_points.txt": f"[pytest11]\nshoal_try = {_PACKAGE}.for_pytest\n",
+        # No folders, so that a container's user leaves no file that only she can remove.
+        **dict.fromkeys(("__pycache__", f"{_PACKAGE}/__pycache__"), ""),
+        _SCRIPT: (sources / "for_node.js").read_text(),
         LOG_FILE: "",
     }
 
@@ -51,8 +54,8 @@ def temporary_plugin_link(parent: Path | None = None) -> Iterator[PluginLink]:
     """Provide the plugins in a temporary folder."""
     with tempfile.TemporaryDirectory(prefix="shoal-try-", dir=parent, ignore_cleanup_errors=True) as private:
         folder = Path(private, "plugin")
-        (folder / _METADATA).mkdir(parents=True)
         for name, text in _plugin_files().items():
+            (folder / name).parent.mkdir(parents=True, exist_ok=True)
             (folder / name).write_text(text)
         for path in (folder, *folder.rglob("*")):
             path.chmod(0o755 if path.is_dir() else 0o666 if path.name == LOG_FILE else 0o644)
@@ -105,7 +108,7 @@ class PluginLink:
         }
 
     async def begin_run(self, docker: DockerClient, containers: Sequence[str], only: Sequence[str]) -> None:
-        """Have pytest run only some tests, or with none all. It may run in these containers of services."""
+        """Have only some tests run, or with none all. They may run in these containers of services."""
         self._wanted, self._prepared = json.dumps(list(only)), []
         with suppress(OSError):  # the tests may have removed it
             self._log.write_bytes(b"")
