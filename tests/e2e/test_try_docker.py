@@ -133,6 +133,13 @@ def test_a_bug_is_found_and_played_again_although_the_script_ends_with_down(proj
 
 
 @pytest.mark.long
+def test_a_script_can_use_the_container_names_of_compose_1(project, monkeypatch):
+    monkeypatch.setenv("COMPOSE_COMPATIBILITY", "true")
+    script = f"docker compose up -d\ndocker exec notes_web_1 {TEST} localhost:8000"
+    assert links(project.try_script(script)) == {("(tests)", "web"), ("web", "store")}
+
+
+@pytest.mark.long
 def test_the_files_profiles_and_variables_of_the_script_define_the_project(project):
     extra = "services: {cache: {image: 'nginx:built-in', restart: always, profiles: [ci]}}"
     (project.folder / "ci.yaml").write_text(extra)

@@ -84,9 +84,9 @@ class FaultFreeBaseline:
         return count_preparing_execs(self.usual.runs[-1])
 
     @cached_property
-    def can_work_outlast_tests(self) -> bool:
-        """Whether any service calls another, and so may repair something after the tests have ended."""
-        return any(link.caller not in self.testers for link in self.links)
+    def is_application_inside_tests(self) -> bool:
+        """Whether all of the application ends with the tests, because no service calls another."""
+        return bool(self.stores_of_tests) and all(link.caller in self.testers for link in self.links)
 
     @cached_property
     def fetches(self) -> list[CallSite]:

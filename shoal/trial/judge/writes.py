@@ -122,9 +122,9 @@ def _judge_false_success(seen: WriteFailed, case: Case) -> Conclusion:
 
 
 def _watched_period(case: Case) -> str:
-    if case.baseline.can_work_outlast_tests:
-        return f"in the next {case.options.settle_s:g} s"
-    return "before the tests ended"
+    if case.baseline.is_application_inside_tests:
+        return "before the tests ended"
+    return f"in the next {case.options.settle_s:g} s"
 
 
 def judge_hidden_error(seen: ErrorHidden, case: Case) -> Conclusion:

@@ -157,7 +157,8 @@ class Deployment:
         try:
             await services.start(self.options.tester if is_first else "")
         finally:
-            self.add_notes(*first.notes)
+            if self.is_first_copy:
+                self.add_notes(*first.notes)
         if copies := first.copies:
             self.real_binds, self.copied_bytes = copies.binds_that_may_write_files(), copies.copied_bytes
             self.has_private_copies = any(copies.describe_copies())

@@ -6,6 +6,7 @@ import dataclasses
 
 from shoal.cluster.calls.entries import Link, link_of
 from shoal.trial.evidence.breakage import (
+    SERIES_S,
     consecutive_passes_needed,
     failure_signature,
     find_symptoms,
@@ -52,7 +53,10 @@ async def keep_passing(trial: Trial, after: list[UserTestsResult], counted: int 
 
     ``counted`` is the number of passes with which ``after`` begins the series.
     """
-    for _ in range(counted, consecutive_passes_needed(after[counted:], trial.baseline.took_s)):
+    needed = consecutive_passes_needed(after[counted:], trial.baseline.took_s)
+    if trial.baseline.is_application_inside_tests and trial.baseline.took_s > SERIES_S:
+        needed = 1  # each run starts it anew, so no broken replica or pooled connection can be left
+    for _ in range(counted, needed):
         after.append(await trial.run_tests())
         if after[-1].problem:
             return False

@@ -70,7 +70,7 @@ def _failing_step(trial: Trial) -> AnswerStep | LoseRequestStep:
 async def _examine_failed_write(trial: Trial, faulted: FaultedRun, step: model.AnyStep) -> None:
     """Give an outbox or a repair `--settle` to make up for the write, and try a false success again."""
     stage, site = trial.stage, trial.site
-    settle_s = trial.options.settle_s if trial.baseline.can_work_outlast_tests else 0.0
+    settle_s = 0.0 if trial.baseline.is_application_inside_tests else trial.options.settle_s
 
     def aftermath() -> Aftermath:
         return Aftermath(

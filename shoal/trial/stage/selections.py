@@ -50,9 +50,12 @@ class Selections:
         if is_hopeless or experiment in self.needing_all_tests:
             return []
         if site not in self._by_site:
-            self._by_site[site] = list(candidates(site, self._whole))
+            found = list(candidates(site, self._whole))
             if site.parent and site.link.caller in self._baseline.testers:
-                self._by_site[site].append(())
+                # All tests need no run without the fault, so a selection must be twice as quick.
+                took_s = self._baseline.took_s
+                found = [*(tests for tests in found if 2 * expected_s(tests, self._whole) < took_s), ()]
+            self._by_site[site] = found
         return self._by_site[site]
 
     def note_attempt(self, experiment: Experiment, *, has_decided: bool) -> None:

@@ -28,7 +28,13 @@ class ImageTransferFailed(Exception):
 def docker_environment_for_socket(socket: Path) -> dict[str, str]:
     """Return the environment in which the docker command uses the host at ``socket``."""
     own = environment_without_own_engine()
-    return {**own, "DOCKER_HOST": f"unix://{socket}", "DOCKER_BUILDKIT": "0"}
+    # With the user's COMPOSE_COMPATIBILITY, Compose would give containers other names than Shoal looks for.
+    return {
+        **own,
+        "DOCKER_HOST": f"unix://{socket}",
+        "DOCKER_BUILDKIT": "0",
+        "COMPOSE_COMPATIBILITY": "false",
+    }
 
 
 class HostImages:
