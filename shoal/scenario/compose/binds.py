@@ -122,14 +122,13 @@ def path_in_copies(path: Path, copies: Mapping[Path, Path]) -> Path | None:
 
 
 def with_binds_in_copies(model: Model, copies: Mapping[Path, Path]) -> Model:
-    """Return a project in which each mount from within some folders leads to their plain ``copies``."""
+    """Return a project in which each bind mount from within some folders leads to their plain ``copies``."""
 
     def redirect(mount: Mapping[str, Any]) -> Mapping[str, Any]:
-        source = _source_of(model, mount)
+        source = _source_of(model, mount) if mount["type"] == "bind" else None
         if source is None or (copied := path_in_copies(source, copies)) is None:
             return mount
-        kept = {key: mount[key] for key in ("target", "read_only", "bind") if key in mount}
-        return {"type": "bind", "source": _escape(copied), **kept}
+        return {**mount, "source": _escape(copied)}
 
     services = {
         name: {**service, "volumes": [*map(redirect, service["volumes"])]}

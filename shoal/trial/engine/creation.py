@@ -54,7 +54,8 @@ class ContainerCreator:
             raise state.refusal("create another container", f"one run of the tests can have {OWN_MAX}")
         options = body["HostConfig"] = body.get("HostConfig") or {}
         service = (body.get("Labels") or {}).get(SERVICE_LABEL, "")
-        state.has_published_ports |= bool(options.get("PortBindings") or options.get("PublishAllPorts"))
+        if options.get("PortBindings") or options.get("PublishAllPorts"):
+            self._note_unmovable("publishes a port")
         self._use_private_copies(options, service)
         places = [
             *await self._translate_volumes(options),
@@ -128,7 +129,20 @@ class ContainerCreator:
         for mount in options["Mounts"]:
             if mount.get("Source"):
                 mount["Source"] = translated(mount["Source"])
-        return [set(await state.hosts.get_from_all(f"/volumes/{name}")) or {state.home} for name in names]
+        volumes = [await state.hosts.get_from_all(f"/volumes/{name}") for name in names]
+        declared = (
+            ((mount.get("VolumeOptions") or {}).get("DriverConfig") or {}) for mount in options["Mounts"]
+        )
+        for volume in (*(shown for by_host in volumes for shown in by_host.values()), *declared):
+            if is_path_of_machine(device := (volume.get("Options") or {}).get("device", "")):
+                self._note_unmovable(f"mounts a volume of {device}")
+        return [set(by_host) or {state.home} for by_host in volumes]
+
+    def _note_unmovable(self, what: str) -> None:
+        """Note that a container does what copies of the project would share. Raises Forbidden in a view."""
+        if self._state.settings.view_copies is not None:
+            raise Forbidden(f"the tests of a further copy cannot start a container that {what}")
+        self._state.shared_by_containers = what
 
     def _path_as_tests_see_it(self, source: str) -> str:
         """Return the source of a bind mount. Tests in a view must get at no real file of the user."""
@@ -140,9 +154,13 @@ class ContainerCreator:
             if len(state.mounted_paths) < OWN_MAX:
                 state.mounted_paths.add(path)
             return source
-        if (copied := path_in_copies(path, copies)) is None:
-            raise Forbidden(f"the tests of a further copy cannot mount {source}")
-        return str(copied)
+        copied = path_in_copies(path, copies)
+        target = Path(
+            os.path.realpath(copied or path)
+        )  # the view can have a symlink that the real folder lacks
+        if not any(map(target.is_relative_to, copies.values())):
+            self._note_unmovable(f"mounts {source}")
+        return str(target)
 
     async def _translate_containers(self, options: dict[str, Any]) -> list[set[str]]:
         """Replace the handles in references to other containers, and return the host of each container."""

@@ -25,6 +25,7 @@ from shoal.scenario.compose.names import PROJECT_LABEL, SERVICE_LABEL, Model
 from shoal.scenario.compose.placed import without_keys
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.testbed import Unsupported
+from shoal.trial.stage.plugins.link import without_plugins
 
 FILES_LABEL, ENV_FILES_LABEL = f"{PROJECT_LABEL}.config_files", f"{PROJECT_LABEL}.environment_file"
 FOLDER_LABEL, HASH_LABEL = f"{PROJECT_LABEL}.working_dir", "com.docker.compose.config-hash"
@@ -161,7 +162,7 @@ def _read_declared(files: tuple[Path, ...], labels: Mapping[str, str], client: i
         folder = os.readlink(f"/proc/{client}/cwd")
     except OSError as error:
         raise Unsupported(f"the variables of its Compose process cannot be read: {error}") from None
-    variables = dict(os.fsdecode(entry).split("=", 1) for entry in entries if b"=" in entry)
+    variables = without_plugins(dict(os.fsdecode(entry).split("=", 1) for entry in entries if b"=" in entry))
     variables.pop("DOCKER_CLI_PLUGIN_SOCKET", None)  # it leads to the docker command that has started it
     options = ["--project-name", labels[PROJECT_LABEL], "--project-directory", labels[FOLDER_LABEL]]
     options += [f"--file={file}" for file in files]

@@ -79,8 +79,8 @@ class EngineState:
         """The services in whose containers the tests have run a command."""
         self.mounted_paths: set[Path] = set()
         """The paths of this machine that containers of the tests have mounted."""
-        self.has_published_ports = False
-        """Whether a container of the tests has published a port."""
+        self.shared_by_containers = ""
+        """What else a container of the tests has done that copies would share, such as "publishes a port"."""
         self._notes: set[str] = set()
 
     def hiding_faults(self, container: str, real: Mapping[str, Any]) -> Mapping[str, Any]:

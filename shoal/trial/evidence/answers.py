@@ -49,19 +49,19 @@ def last_attempts(run: UserTestsResult, usual: UsualCalls) -> list[Call]:
 
 def declined_requests(run: UserTestsResult, usual: UsualCalls) -> list[Call]:
     """Return the requests whose unusual status, such as 409, stands for trouble and not for a result."""
+    hit_requests = {run.tree.root_of(call) for call in run.calls if call.fault}
     unusual = (
         request
         for request in last_attempts(run, usual)
-        if not usual.is_usual_answer(request) or _is_refused_only_under_fault(request, run, usual)
+        if not usual.is_usual_answer(request)
+        or (request in hit_requests and _is_newly_refused(request, run, usual))
     )
     return [request for request in unusual if _is_declined(request, run, usual)]
 
 
-def _is_refused_only_under_fault(request: Call, run: UserTestsResult, usual: UsualCalls) -> bool:
-    """Return whether a request has got a refusal that is usual only for other tests, after a call's fault."""
-    if request.outcome != "refused" or not any(
-        call.fault and run.tree.root_of(call) is request for call in run.calls
-    ):
+def _is_newly_refused(request: Call, run: UserTestsResult, usual: UsualCalls) -> bool:
+    """Return whether a request has got a refusal that is usual only for other requests of its kind."""
+    if request.outcome != "refused":
         return False
     test = run.timeline.test_at(request.began)
 

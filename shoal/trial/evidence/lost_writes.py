@@ -84,6 +84,13 @@ def has_overlooked_error(lost_reply: FaultedRun, site: CallSite, usual: UsualCal
     usual_request = whole.tree.parent_of(examples[0]) if examples else None
     if usual_request is None or usual_request.reply_size != request.reply_size:
         return False
+    has_read_on = any(
+        call.began > hit.began and is_work(call) and run.tree.parent_of(call) is request for call in run.calls
+    )
+    key = usual.key_of(request)
+    uses_statuses = any(call.outcome == "refused" and usual.key_of(call) == key for call in whole.calls)
+    if has_read_on and not uses_statuses:  # its usual read may check the write, and the body have its errors
+        return False
     return count_calls_to_target(run, request) <= count_calls_to_target(whole, usual_request)
 
 

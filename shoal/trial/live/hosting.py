@@ -187,8 +187,15 @@ class LiveHosting:
         """The folders whose mounts a further copy takes from its view, so that they are not shared.
 
         What is written beside private copies of data is handed back to the user, and would end with a view.
+        A volume with the option `device` leads to her real folder.
         """
-        return self._views.copied if self._has_local_tests and not self._first.has_private_copies else []
+        first, volumes = self._first, self._first.project.model.get("volumes", {}).values()
+        has_device = any("device" in (volume or {}).get("driver_opts", {}) for volume in volumes)
+        return (
+            self._views.copied
+            if self._has_local_tests and not (first.has_private_copies or has_device)
+            else []
+        )
 
     def reason_for_one_copy(self) -> str:
         first, copied = self._first, self._folders_of_views

@@ -33,8 +33,8 @@ def shared_by_services(project: DeployableComposeProject, binds: Sequence[Bind])
 
 def shared_by_containers_of_tests(state: EngineState, copied: Sequence[Path]) -> Iterator[str]:
     """Yield each reason that lies in the tests' own containers. Views have the ``copied`` folders."""
-    if state.has_published_ports:
-        yield "the tests start a container that publishes a port"
+    if state.shared_by_containers:
+        yield f"the tests start a container that {state.shared_by_containers}"
     for path in sorted(state.mounted_paths):
         if not any(map(path.is_relative_to, copied)):
             yield f"the tests start a container that mounts {os.path.relpath(path)}"

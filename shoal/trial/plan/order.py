@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection
 
-from shoal.trial.evidence.sites import CallSite
 from shoal.trial.plan.experiment import Experiment, Method
 
 _FAILED_CALLS = (Method.ANSWER_503, Method.LOSE_REQUEST, Method.LOSE_ONCE, Method.LOSE_SILENTLY)
@@ -17,12 +17,12 @@ def in_order(
 
     ``callers`` are the services that call others.
     """
-    methods, sites = list(Method), list(dict.fromkeys(one.site for one in experiments if one.site))
-
-    def earlier_of_kind(site: CallSite) -> int:
-        return sum(
-            (other.link, other.kind) == (site.link, site.kind) and other.skip < site.skip for other in sites
-        )
+    methods, counts, earlier_of_kind = list(Method), Counter[object](), {}
+    for site in sorted(
+        dict.fromkeys(one.site for one in experiments if one.site), key=lambda site: site.skip
+    ):
+        earlier_of_kind[site] = counts[site.link, site.kind]
+        counts[site.link, site.kind] += 1
 
     def rank(experiment: Experiment) -> tuple[int, ...]:
         site, is_caller = experiment.site, experiment.service in callers
@@ -34,7 +34,7 @@ def in_order(
             is_further_place,
             # Proxies have the longest timeouts, so their waits begin first.
             experiment.method in (Method.HOLD_REPLY, Method.HOLD_CONNECT) and not is_caller,
-            earlier_of_kind(site) if site else 0,
+            earlier_of_kind[site] if site else 0,
             site is not None and not site.serves_write,
             is_caller,
         )

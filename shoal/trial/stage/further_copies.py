@@ -76,10 +76,10 @@ class FurtherCopies:
 
         Idle cores do not show that, since all copies may be waiting just then. A second copy fills waits.
         """
-        busy_cores = shared.cpu_s_per_run / shared.baseline.took_s * shared.schedule.testing_share()
-        if busy_cores <= 0:
+        cpu_s = shared.cpu_s_per_run * shared.schedule.testing_share()
+        if cpu_s <= 0:
             return self._options.copies
-        return max(2, round(self._hosting.core_count() / busy_cores))
+        return max(2, round(self._hosting.core_count() * shared.baseline.took_s / cpu_s))
 
     async def _add_copies(self, shared: Shared, work: Work) -> None:
         copies_max = min(self._options.copies, self._copies_for_cores(shared))

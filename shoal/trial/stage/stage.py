@@ -293,7 +293,7 @@ class Stage:
         finally:
             for name in added:
                 del variables[name]
-        report = await self.plugins.end_run(docker, self._origin(), has_passed=not run.problem)
+        report = await self.plugins.end_run(docker, self._origin(), has_passed=not (run.problem or only))
         self._log_inner_requests(report.requests, run)
         return self.with_calls(replace(run, only=only, timeline=report.timeline))
 

@@ -7,6 +7,8 @@ from dataclasses import replace
 import pytest
 from msgspec import structs
 
+from shoal.trial.evidence.preparation import count_preparing_execs
+from shoal.trial.evidence.runs import ExecPeriod
 from shoal.trial.evidence.timeline import TimedTest, Timeline
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.judge.ids import finding_id, is_accepted
@@ -43,6 +45,16 @@ def test_only_the_body_of_a_test_that_calls_no_front_end_is_an_application():
     ]
     calls += [call(">web", "POST /notes", 13, 16), call("web>db", "RPUSH", 14, 15)]
     assert fixtures_among(*calls, tests=tests) == ["A", "B", "D", "E"]
+
+
+@pytest.mark.parametrize(
+    ("execs", "counts"),
+    [([(0, 1), (1, 2), (30, 31)], {"db": 2}), ([(0, 1), (8, 9), (18, 19)], {}), ([(0, 30)], {}), ([], {})],
+    ids=["probes and a clean-up", "before each test", "the tests themselves", "none"],
+)
+def test_only_commands_before_most_requests_are_a_preparation(execs, counts):
+    requests = [call(">web", "GET /", at, at + 1) for at in (3, 10, 20)]
+    assert count_preparing_execs(run_of(*requests, execs=[ExecPeriod("db", *one) for one in execs])) == counts
 
 
 async def push(db, name):

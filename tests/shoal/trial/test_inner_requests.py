@@ -90,13 +90,24 @@ async def answer_after_look_up(db, name):
     return "a-note"
 
 
+async def refuse():
+    raise OSError
+
+
 @pytest.mark.parametrize(
-    ("handler", "kinds"),
-    [(answer_with_stored, ["false-success"]), (answer_with_error, []), (answer_after_look_up, [])],
+    ("handler", "uses_statuses", "kinds"),
+    [
+        (answer_with_stored, True, ["false-success"]),
+        (answer_with_stored, False, []),
+        (answer_with_error, True, []),
+        (answer_after_look_up, True, []),
+    ],
 )
-def test_a_lost_reply_tells_stale_data_from_an_error_in_the_body(handler, kinds):
+def test_a_lost_reply_tells_stale_data_from_an_error_in_the_body(handler, uses_statuses, kinds):
     async def add(connect):
         assert await served("PUT", "/notes", handler(client_of(connect), new_name())) == "a-note"
+        if uses_statuses:
+            assert await served("PUT", "/notes", refuse(), error_status=404) == 404
 
     tried = SimulatedProject({"web": Service(published_store)}, Suite({"a.py::add": add}))
     result = tried.tried("*lose each RPUSH")
@@ -127,9 +138,6 @@ def test_a_reported_error_needs_no_run_after_each_fault():
 
 @pytest.mark.parametrize("has_timeline", [True, False], ids=["pytest", "node"])
 def test_a_refusal_that_other_tests_expect_still_reports_the_error(has_timeline):
-    async def refuse():
-        raise OSError
-
     async def wrong_password(connect):
         assert await served("POST", "/login", refuse(), error_status=401) == 401
 

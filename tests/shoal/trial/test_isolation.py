@@ -162,7 +162,7 @@ def test_a_view_keeps_apart_only_the_mounts_within_its_folders(
     first.has_private_copies, first.engine = False, mock.Mock()
     first.real_binds = [Bind("web", (tmp_path / source).resolve(), "/srv", is_writable=True)]
     first.engine.engine.state = mock.Mock(
-        mounted_paths={(tmp_path / mounted).resolve()}, has_published_ports=has_port
+        mounted_paths={(tmp_path / mounted).resolve()}, shared_by_containers="publishes a port" * has_port
     )
     with ExitStack() as clusters:
         given = hosting.LiveHosting(first, clusters, 0).reason_for_one_copy()

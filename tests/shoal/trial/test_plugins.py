@@ -97,7 +97,10 @@ import asyncio
 from starlette.applications import Starlette
 from starlette.responses import Response
 from starlette.routing import Mount, Route
-async def add(request): return Response(str(10 // request.path_params["number"]), 201)
+from starlette.background import BackgroundTask
+async def add(request):
+    later = BackgroundTask(asyncio.sleep, 0.2)
+    return Response(str(10 // request.path_params["number"]), 201, background=later)
 app = Starlette(routes=[Mount("/notes", Starlette(routes=[Route("/{number:int}", add, methods=["POST"])]))])
 async def send(message): pass
 def post(path): asyncio.run(app({"type": "http", "method": "POST", "path": path, "headers": []}, None, send))
@@ -111,10 +114,20 @@ urlpatterns = [django.urls.path("notes/<int:number>", add)]
 post = django.test.Client().post
 """,
 }
+APPLICATIONS["async django"] = (
+    APPLICATIONS["django"]
+    + """
+from asgiref.sync import async_to_sync
+@async_to_sync
+async def post(path): await django.test.AsyncClient().post(path)
+"""
+)
 REQUESTS = """
 import pytest
+from unittest import mock
 def test_requests():
-    post("/notes/1")
+    with mock.patch("builtins.open", side_effect=AssertionError):
+        post("/notes/1")
     with pytest.raises(ZeroDivisionError):
         post("/notes/0")
 """
@@ -129,8 +142,9 @@ def answers_in(report):
 def test_the_requests_of_a_test_client_are_reported(run, tmp_path, framework):
     (tmp_path / "test_web.py").write_text(APPLICATIONS[framework] + REQUESTS)
     report = run(f"{PYTEST} test_web.py")
-    assert answers_in(report) == [("POST", "/notes/1", 201), ("POST", "/notes/0", 500)]
+    assert answers_in(report) == [("POST", "/notes/1?", 201), ("POST", "/notes/0?", 500)]
     [test], first = report.timeline.tests, report.requests[0]
+    assert framework != "starlette" or report.requests[1].began - first.ended >= 0.2  # its background task
     assert (first.size, test.body_began < first.began < first.ended < test.body_ended) == (2, True)
 
 
@@ -202,6 +216,15 @@ def test_a_container_gets_only_the_plugins_that_it_has_and_nothing_between_runs(
         assert variables["PYTHONPATH"] == f"/app:{link.MOUNTED}"
         assert variables["NODE_OPTIONS"] == f"--require {link.MOUNTED}/shoal-try.cjs"
         assert plugins.container_variables([], "a-service-without-the-files") == {}
+
+
+def test_compose_reads_the_project_without_the_variables_of_the_plugins(monkeypatch):
+    monkeypatch.setenv("NODE_OPTIONS", "--no-warnings")
+    monkeypatch.delenv("PYTHONPATH", raising=False)
+    with temporary_plugin_link() as plugins:
+        asyncio.run(plugins.begin_run(None, (), ()))
+        variables = asyncio.run(plugins.variables_of_command(None, ""))
+    assert link.without_plugins({**variables, "A": "b"}) == {"NODE_OPTIONS": "--no-warnings", "A": "b"}
 
 
 def test_sessions_side_by_side_and_broken_lines_give_no_timeline():

@@ -21,6 +21,7 @@ from shoal.scenario.docker.client import DockerClient, ok
 from shoal.trial.stage.plugins.inside.log import LOG_FILE, VARIABLE
 from shoal.trial.stage.plugins.reports import PluginReport, parse_report
 
+FOLDER_VARIABLE = "SHOAL_TRY_PLUGINS"
 MOUNTED = "/.shoal-try"
 """The plugins' folder in a container that the tests create."""
 COPIED = "/dev/shm/shoal-try"  # noqa: S108 - every user can write there, even in a read-only container
@@ -105,6 +106,7 @@ class PluginLink:
             "PYTHONPATH": ":".join(filter(None, (earlier.get("PYTHONPATH"), folder))),
             "NODE_OPTIONS": f"{node_options} {_requiring(folder)}".strip(),
             VARIABLE: self._wanted,
+            FOLDER_VARIABLE: folder,
         }
 
     async def begin_run(self, docker: DockerClient, containers: Sequence[str], only: Sequence[str]) -> None:
@@ -119,7 +121,10 @@ class PluginLink:
                 self._prepared.append(container)
 
     async def end_run(self, docker: DockerClient, origin: float, *, has_passed: bool) -> PluginReport:
-        """Return what the plugins have seen, in seconds since ``origin`` on the machine's monotonic clock."""
+        """Return what the plugins have seen, in seconds since ``origin`` on the machine's monotonic clock.
+
+        ``has_passed`` says that all tests have run and passed.
+        """
         self._wanted, lines = None, []
         with suppress(OSError), self._log.open("rb") as file:
             lines += file.read(BYTES_MAX).splitlines()
@@ -129,6 +134,20 @@ class PluginLink:
                 lines += outcome.streams[0].encode(errors="replace").splitlines()
                 self._silent_passes[container] += has_passed and not outcome.streams[0]
         return parse_report(lines, origin)
+
+
+def without_plugins(variables: Mapping[str, str]) -> dict[str, str]:
+    """Return the environment that a process of the tests would have had without the plugins."""
+    plain = {name: value for name, value in variables.items() if name not in (VARIABLE, FOLDER_VARIABLE)}
+    if folder := variables.get(FOLDER_VARIABLE):
+        for name, added, separator in (
+            ("PYTHONPATH", folder, ":"),
+            ("NODE_OPTIONS", _requiring(folder), " "),
+        ):
+            if added in plain.get(name, ""):
+                rest = plain.pop(name).replace(f"{separator}{added}", "").replace(added, "")
+                plain |= {name: rest} if rest else {}
+    return plain
 
 
 def _requiring(folder: str) -> str:

@@ -1,9 +1,9 @@
 """Reports the requests that a test client hands to a web application inside the tests."""
 
 import functools
-import os
 import sys
 import zlib
+from os import getpid
 from typing import Any, Callable
 
 from .log import VARIABLE, now, report
@@ -15,30 +15,36 @@ Method = Callable[..., Any]
 
 
 class _Request:
-    """A request that the application is serving. It is reported at the end of its `with` body."""
+    """A request that the application is serving. It is reported at the latest after its `with` body."""
 
     count = 0
 
-    def __init__(self, method: str, target: str) -> None:
-        self._method, self._target, self._began = method, target[:TARGET_LENGTH_MAX], now()
+    def __init__(self, method: str, path: str, query: str) -> None:
+        self._method, self._target, self._began = method, f"{path}?{query}"[:TARGET_LENGTH_MAX], now()
         self.status = self.size = self.digest = 0
+        self._is_reported = False
 
     def add_to_answer(self, data: bytes) -> None:
         self.size += len(data)
         self.digest = zlib.crc32(data, self.digest)
 
-    def __enter__(self) -> "_Request":
-        return self
-
-    def __exit__(self, error_class: Any, *_: Any) -> None:
+    def end(self, status: int) -> None:
+        if self._is_reported:
+            return
+        self._is_reported = True
         _Request.count += 1
         if _Request.count == REQUESTS_MAX:
             report({"type": "cut"})
         elif _Request.count < REQUESTS_MAX:
-            request = {"type": "request", "process": os.getpid(), "method": self._method}
-            times = {"began": self._began, "ended": now()}
-            answer = {"status": SERVER_ERROR if error_class else self.status, "size": self.size}
-            report({**request, "target": self._target, **times, **answer, "digest": self.digest})
+            request = {"type": "request", "process": getpid(), "method": self._method, "target": self._target}
+            answer = {"status": status, "size": self.size, "digest": self.digest}
+            report({**request, "began": self._began, "ended": now(), **answer})
+
+    def __enter__(self) -> "_Request":
+        return self
+
+    def __exit__(self, error_class: Any, *_: Any) -> None:
+        self.end(SERVER_ERROR if error_class else self.status)
 
 
 def _following_asgi(call: Method) -> Method:
@@ -50,9 +56,13 @@ def _following_asgi(call: Method) -> Method:
         async def send_answer(message: Any) -> None:
             request.status = int(message.get("status", request.status))
             request.add_to_answer(message.get("body", b""))
+            if message["type"] == "http.response.body" and not message.get("more_body"):
+                request.end(request.status)  # background tasks follow
             await send(message)
 
-        with _Request(scope["method"], scope["path"]) as request:
+        with _Request(
+            scope["method"], scope["path"], scope.get("query_string", b"").decode("latin-1")
+        ) as request:
             return await call(application, scope, receive, send_answer)
 
     return follow
@@ -67,36 +77,55 @@ def _following_wsgi(call: Method) -> Method:
             request.status = int(status[:3])
             return start_response(status, headers, *error)
 
-        with _Request(environ["REQUEST_METHOD"], environ.get("PATH_INFO", "/")) as request:
+        with _Request(
+            environ["REQUEST_METHOD"], environ.get("PATH_INFO", "/"), environ.get("QUERY_STRING", "")
+        ) as request:
             return call(application, environ, start_answer)
 
     return follow
 
 
+def _django_request(incoming: Any) -> _Request:
+    return _Request(incoming.method, incoming.path, str(incoming.META.get("QUERY_STRING", "")))
+
+
+def _note_django_answer(request: _Request, response: Any) -> Any:
+    request.status = int(response.status_code)
+    request.add_to_answer(b"" if response.streaming else response.content)
+    return response
+
+
 def _following_django(get_response: Method) -> Method:
     def follow(handler: Any, incoming: Any) -> Any:
-        with _Request(incoming.method, incoming.path) as request:
-            response = get_response(handler, incoming)
-            request.status = int(response.status_code)
-            request.add_to_answer(b"" if response.streaming else response.content)
-            return response
+        with _django_request(incoming) as request:
+            return _note_django_answer(request, get_response(handler, incoming))
 
     return follow
 
 
-_unfollowed = {
-    "starlette.applications": ("Starlette", "__call__", _following_asgi),
-    "flask.app": ("Flask", "__call__", _following_wsgi),
-    "django.core.handlers.base": ("BaseHandler", "get_response", _following_django),
-}
-"""For each framework's module, the class and the method through which every request passes."""
+def _following_async_django(get_response: Method) -> Method:
+    async def follow(handler: Any, incoming: Any) -> Any:
+        with _django_request(incoming) as request:
+            return _note_django_answer(request, await get_response(handler, incoming))
+
+    return follow
+
+
+_unfollowed = [
+    ("starlette.applications", "Starlette", "__call__", _following_asgi),
+    ("flask.app", "Flask", "__call__", _following_wsgi),
+    ("django.core.handlers.base", "BaseHandler", "get_response", _following_django),
+    ("django.core.handlers.base", "BaseHandler", "get_response_async", _following_async_django),
+]
+"""The module, the class and the method through which every request of a framework passes."""
 
 
 def follow_frameworks() -> None:
     """Wrap the entry of each framework that the tests have imported by now."""
-    for module in [name for name in _unfollowed if name in sys.modules]:
-        class_name, method_name, following = _unfollowed.pop(module)
+    for entry in [entry for entry in _unfollowed if entry[0] in sys.modules]:
+        _unfollowed.remove(entry)
+        module, class_name, method_name, following = entry
         owner: Any = getattr(sys.modules[module], class_name, None)
-        if owner is not None:
-            method = getattr(owner, method_name)
+        method = getattr(owner, method_name, None) if isinstance(owner, type) else None
+        if method is not None:
             setattr(owner, method_name, functools.wraps(method)(following(method)))

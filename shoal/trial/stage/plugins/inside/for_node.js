@@ -10,7 +10,7 @@ const LOG = path.join(__dirname, "log");
 const REQUESTS_MAX = 20000;
 const TARGET_LENGTH_MAX = 500;
 // Tests may replace these with fakes.
-const { appendFileSync, writeFileSync } = fs;
+const { closeSync, openSync, writeFileSync, writeSync } = fs;
 const { hrtime } = process;
 let requestCount = 0;
 
@@ -25,7 +25,12 @@ function report(entry) {
   if (requestCount > REQUESTS_MAX) return;
   const line = JSON.stringify(requestCount < REQUESTS_MAX ? entry : { type: "cut" });
   try {
-    appendFileSync(LOG, `${line}\n`);
+    const descriptor = openSync(LOG, "a");
+    try {
+      writeSync(descriptor, `${line}\n`);
+    } finally {
+      closeSync(descriptor);
+    }
   } catch (error) {
     // The tests have removed the folder, or cannot write to it. Shoal then sees no requests.
   }

@@ -52,17 +52,16 @@ def _timing(run_case: Any, session: Session) -> Any:
     def run(case: Any, result: Any = None) -> Any:
         if running:  # a test runs another test
             return run_case(case, result)
-        set_up, tear_down, problems = case.setUp, case.tearDown, _count_problems(result)
+        problems = _count_problems(result)
 
-        def set_up_and_begin_body() -> None:
-            set_up()
+        def call_body(method: Any) -> None:
             session.begin_body()
+            try:
+                type(case)._callTestMethod(case, method)
+            finally:
+                session.end_body()
 
-        def end_body_and_tear_down() -> None:
-            session.end_body()
-            tear_down()
-
-        case.setUp, case.tearDown = set_up_and_begin_body, end_body_and_tear_down
+        vars(case)["_callTestMethod"] = call_body  # unittest calls it since Python 3.8
         running.append(case)
         session.begin_test(_name_of(case))
         try:
@@ -72,6 +71,6 @@ def _timing(run_case: Any, session: Session) -> Any:
                 session.note_failure()
             session.end_test()
             running.clear()
-            del case.setUp, case.tearDown
+            vars(case).pop("_callTestMethod", None)
 
     return run
