@@ -34,6 +34,7 @@ async def work_once_all_copies_run(self, work=worker.CopyWorker.work):
     await work(self)
 
 hosting.LiveHosting.has_room, further_copies.WORTH_FACTOR = mock.AsyncMock(return_value=True), 0
+hosting.LiveHosting.core_count = lambda _: 1000
 worker.CopyWorker.work = work_once_all_copies_run
 main()
 """

@@ -33,7 +33,7 @@ def test_the_service_is_blamed_for_its_own_calls_and_is_killed(user, address):  
 def test_pytest_in_a_service_gets_a_selection_and_its_application_is_named(user):  # noqa: F811
     copy_project(user)
     pytest_in_web = "docker", "compose", "exec", "-T", "web", "python", "-m", "pytest", "/srv/inside.py"
-    result = user.result_until("store: kill", "--", *pytest_in_web)
+    result = user.result_until("store: kill", "--copies", "1", "--", *pytest_in_web)
     assert len(result["unexplained"]) == 1, result["rows"]
     (seen,) = result["unexplained"]
     assert "the application inside the tests reports success although its POST /notes" in seen["summary"]
