@@ -74,7 +74,7 @@ class CopyWorker:
 
     async def _make(self, experiment: Experiment) -> None:
         trial, recorder = await self._screening.make(experiment), self._shared.recorder
-        record = trial.record if trial.selection else await carry_out(trial)
+        record = trial.record if trial.selection or trial.record.runs else await carry_out(trial)
         self._screening.keep_unrepeated_harm(trial)
         while self._may_hide_more(trial):
             recorder.add_findings(judge_experiment(trial.case))

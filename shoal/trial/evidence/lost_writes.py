@@ -116,8 +116,8 @@ def doubt_about_success(
 def attempts_to_fail(faulted: FaultedRun, site: CallSite) -> int:
     """Return to how many calls a fault must be limited, so that it hides nothing; 0 if it needs no limit.
 
-    A later request that fails would explain the result of the tests. And a write that undoes an earlier write
-    can be of the same kind as the write that fails, as a refund is.
+    A later request or fixture that fails would explain the result of the tests. And a write that undoes an
+    earlier write can be of the same kind as the write that fails, as a refund is.
     """
     hits = faulted.run.hits_of(faulted.fault)
     requests = [site.request_behind(hit, faulted.run.tree) for hit in hits]
@@ -125,7 +125,9 @@ def attempts_to_fail(faulted: FaultedRun, site: CallSite) -> int:
         return 0
     own = [hit for hit, request in zip(hits, requests, strict=True) if request is requests[0]]
     if requests[0].outcome == "ok":
-        return len(own) if any(request and request.outcome != "ok" for request in requests) else 0
+        has_hit_fixture = not set(hits).isdisjoint(faulted.run.requests)
+        has_failed_later = any(request and request.outcome != "ok" for request in requests)
+        return len(own) if has_hit_fixture or has_failed_later else 0
     verbatim = [hit for hit in own if hit.request_digest == faulted.hit.request_digest]
     return len(verbatim) if site.follows_write and len(verbatim) < len(own) else 0
 

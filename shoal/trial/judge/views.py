@@ -10,6 +10,7 @@ from dataclasses import replace
 from msgspec import structs
 
 from shoal.trial import records
+from shoal.trial.evidence.answers import declined_requests
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.judge.conclusions import Case, Judgement
@@ -84,6 +85,8 @@ def _shows_trouble(run: UserTestsResult, usual: UsualCalls) -> bool:
     Missing calls alone do not, because tests that end early for a reason of their view also leave calls out.
     """
     if not all(map(usual.is_usual_answer, run.requests)) or _has_answered_too_late(run):
+        return True
+    if declined_requests(run, usual):
         return True
     in_background = [call for call in run.calls if usual.is_background_work(call)]
     is_work_missing = not usual.background <= set(map(usual.key_of, in_background))

@@ -48,11 +48,14 @@ class Screening:
         return self._since is not None and self._copy.stage.now() >= self._since + limit_s
 
     async def make(self, experiment: Experiment) -> Trial:
-        """Return a finished trial with a selection, or else a new trial for which the copy is ready."""
+        """Return a finished trial, which has a selection or runs, or else a new trial for a ready copy."""
         trial = Trial(self._copy, ExperimentRecord(experiment))
         if selection := await self._find_selection(experiment):
             trial.selection = selection
             has_decided = await _is_decided_by_selection(trial)
+            if trial.selection is None:  # the whole command has passed under its fault
+                self._unchecked, self._since = [], None
+                return trial
             if trial.record.runs:
                 self._selections.note_attempt(experiment, has_decided=has_decided)
             if has_decided:

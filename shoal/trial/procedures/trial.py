@@ -273,6 +273,8 @@ class Trial:
                 await self.heal(fault)
             run = self.stage.with_calls(testing.result(), self.healed if self.site.is_late else 0.0)
             hits = run.hits_of(fault)
+            if self.selection and not (self.selection.tests or run.problem):
+                self.selection = None  # all tests have passed, so earlier selections have left nothing
             if self.selection and not (hits and self._has_reported_error(self.selection, run, hits[0])):
                 raise NeedsAllTests  # any test may notice what the application has made of the fault
             if hits and self._is_inner_site and not self._serves_usual_request(hits[0], run):

@@ -114,6 +114,13 @@ def test_a_lost_reply_tells_stale_data_from_an_error_in_the_body(handler, uses_s
     assert ([found.kind for found in result.findings], bool(result.unexplained)) == (kinds, not kinds)
 
 
+def test_a_fixture_with_the_same_kind_of_write_hides_no_false_success():
+    tried = project(swallow)
+    tried.tests.tests["a.py::clean"] = lambda connect: push(client_of(connect), "fixture")
+    tried.tests.has_timeline = False
+    assert exact_ids_of(tried.tried("*lose*")) == ["false-success:tests:web:RPUSH@POST-notes"]
+
+
 def test_nothing_is_awaited_after_the_tests_if_no_service_could_repair_a_write():
     result = project(swallow).tried("*lose*", settle_s=300)
     assert result.lasted_s < 100
