@@ -175,9 +175,7 @@ class Schedule:
         self.pending.sort(key=lambda other: (other not in first, self._positions.get(other, 0)))
 
     def _fits(self, experiment: Experiment, copy: int) -> bool:
-        # A view could only make the tests wait once more: how long they wait counts only in the real folders.
-        is_wait_of_tests = experiment.method in HOLDS and experiment.caller == TESTS
-        if experiment.method is Method.LOSE_HOST or experiment in self._repeated or is_wait_of_tests:
+        if experiment.method is Method.LOSE_HOST or experiment in self._repeated or _holds_tests(experiment):
             return copy == FIRST_COPY
         return self._owners.get(_series_of(experiment), copy) == copy
 
@@ -200,6 +198,8 @@ class Schedule:
         is_kill_of_pooled = method is Method.KILL and experiment.service in self._pooled
         if copy == FIRST_COPY and (is_kill_of_pooled or method in LIKELY_FINDINGS):
             return 1, 0 if is_kill_of_pooled else 1 + LIKELY_FINDINGS.index(method)
+        if _holds_tests(experiment):  # at the end, the other copies would be idle during its wait
+            return 2, 0
         if copy == FIRST_COPY and (method in HOLDS or method in LONGEST_FIRST):  # repeats would wait for it
             return 4, 1
         if method in HOLDS:
@@ -210,6 +210,11 @@ class Schedule:
         if method in LONGEST_FIRST:
             return 2, LONGEST_FIRST.index(method)
         return 3, method is not Method.LOSE_HOST
+
+
+def _holds_tests(experiment: Experiment) -> bool:
+    """Return whether an experiment measures a wait of the tests, which counts only in the real folders."""
+    return experiment.method in HOLDS and experiment.caller == TESTS
 
 
 def _series_of(experiment: Experiment) -> object:
