@@ -30,7 +30,7 @@ class ServedRequest:
     began: float
     ended: float
     status: int
-    """0 if the client has left without an answer."""
+    """0 if the client has left, or the process has ended, without an answer."""
     size: int
     digest: int
 
@@ -74,7 +74,7 @@ def _as_call(request: ServedRequest, connection: Connection) -> Call:
     # The body is unknown, so no write must pass for the verbatim repetition of another.
     call.request_digest = hash(request.began) if call.is_write else zlib.crc32(target)
     if not request.status:
-        call.outcome = "abandoned"
+        call.outcome, call.answered = "abandoned", request.ended  # else it would be served for ever
         return call
     call.outcome, call.status = outcome_of_status(request.status)
     call.answered, call.reply_size, call.reply_digest = request.ended, request.size, request.digest

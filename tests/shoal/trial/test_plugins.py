@@ -177,6 +177,7 @@ NODE_TESTS = """
 const http = require("http");
 const server = http.createServer((request, response) => {
   if (request.url === "/gone") return request.socket.destroy();
+  if (request.url === "/stuck") process.exit();
   response.statusCode = 201;
   response.write("sa");
   response.end(Buffer.from("ved"));
@@ -185,7 +186,7 @@ server.listen(0, "127.0.0.1", () => {
   const { port } = server.address();
   const post = (path) => http.request({ port, host: "127.0.0.1", method: "POST", path });
   post("/notes?a=1").on("response", (answer) => answer.resume().on("end", () => {
-    post("/gone").on("error", () => server.close()).end();
+    post("/gone").on("error", () => post("/stuck").end()).end();
   })).end();
 });
 require("fs").writeFileSync("perf-cache-12ab", "the order of Jest");
@@ -200,7 +201,7 @@ def test_the_requests_to_a_server_in_node_are_reported(run, tmp_path, monkeypatc
     (folder := tmp_path / "with space").mkdir()
     began = time.monotonic()
     report = run("node tests.js", folder=folder)
-    assert answers_in(report) == [("POST", "/notes?a=1", 201), ("POST", "/gone", 0)]
+    assert answers_in(report) == [("POST", "/notes?a=1", 201), ("POST", "/gone", 0), ("POST", "/stuck", 0)]
     first = report.requests[0]
     assert (first.size, 0 < first.began < first.ended < time.monotonic() - began) == (5, True)
     assert (tmp_path / "other").read_text().startswith("--no-warnings --require")

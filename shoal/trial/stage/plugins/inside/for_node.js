@@ -13,6 +13,9 @@ const TARGET_LENGTH_MAX = 500;
 const { closeSync, openSync, writeFileSync, writeSync } = fs;
 const { hrtime } = process;
 let requestCount = 0;
+/** For each request without an answer, the function that reports it. */
+const unanswered = new Set();
+process.on("exit", () => unanswered.forEach((finish) => finish(0)));
 
 /** Read the monotonic clock that the whole machine shares, in seconds. */
 function now() {
@@ -53,10 +56,12 @@ function follow(request, response) {
   function finish(status) {
     if (isReported) return;
     isReported = true;
+    unanswered.delete(finish);
     const digest = hash.digest().readUInt32BE(0);
     report({ type: "request", process: process.pid, method, target, began, ended: now(), status, size, digest });
   }
 
+  unanswered.add(finish);
   const { write, end } = response;
   response.write = function (...values) {
     add(values[0]);
