@@ -73,6 +73,8 @@ def _repeated_write(harm: Harm, hit: Call, case: Case) -> TryFinding | None:
     has_other_cause = has_slow_request(run, usual) or not set(requests) >= set(declined_requests(run, usual))
     if site is None or first.began >= hit.began or has_other_cause:  # a hit write has a control of its own
         return None
+    if first.caller not in {call.caller for call in (hit, *run.tree.ancestors_of(hit))}:
+        return None  # it has seen no failure, and has only served another service's repetition
     return new_finding(
         "unsafe-retry",
         first.caller,

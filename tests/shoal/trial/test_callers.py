@@ -3,14 +3,18 @@
 import asyncio
 from contextlib import suppress
 from dataclasses import replace
+from unittest import mock
 
 import pytest
 from msgspec import structs
 
 from shoal.trial.evidence.preparation import count_preparing_execs
+from shoal.trial.evidence.retries import Retry
 from shoal.trial.evidence.runs import ExecPeriod
 from shoal.trial.evidence.timeline import TimedTest, Timeline
 from shoal.trial.evidence.usual import UsualCalls
+from shoal.trial.judge.causes import suspected_finding
+from shoal.trial.judge.harm import Harm
 from shoal.trial.judge.ids import finding_id, is_accepted
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.plan.experiment import Experiment, Method
@@ -177,3 +181,14 @@ def test_a_finding_that_was_saved_when_the_tests_counted_as_their_service_is_pla
     (site,) = UsualCalls([run_of(call(">db", "RPUSH", 1, 2))] * 2).sites
     planned = [Experiment(Method.LOSE_REPLY, ("db",), TESTS, site)]
     assert experiments_to_replay(structs.replace(SAVED, tests_service="web"), planned) == planned
+
+
+@pytest.mark.parametrize(("writer", "blamed"), [("web", "web"), ("stock", None)])
+def test_a_service_is_not_blamed_for_the_repetition_of_its_caller(writer, blamed):
+    request, first = call(">web", "POST /orders", 0, 20), call(f"{writer}>db", "SET", 1, 2)
+    usual = UsualCalls([run_of(request, first, call("web>stock", "POST /add", 3, 4))] * 2)
+    hit, second = call("web>stock", "POST /add", 3, 4, "broken", fault="f"), call(f"{writer}>db", "SET", 5, 6)
+    run, site = run_of(request, first, hit, second, problem="failed"), usual.site_of(hit)
+    harm = Harm(effect="repeated-write", run=run, sites=[site], is_aimed=True, repeated=Retry(first, second))
+    finding = suspected_finding(harm, mock.Mock(usual=usual, site=site))
+    assert (finding and finding.service) == blamed
