@@ -194,7 +194,9 @@ require("fs").writeFileSync("other", process.env.NODE_OPTIONS);
 """
 
 
-@pytest.mark.skipif(not shutil.which("node"), reason="needs Node.js")
+@pytest.mark.skipif(
+    not shutil.which("node"), reason="the command node is missing: install the package nodejs"
+)
 def test_the_requests_to_a_server_in_node_are_reported(run, tmp_path, monkeypatch):
     monkeypatch.setenv("NODE_OPTIONS", "--no-warnings")
     (tmp_path / "tests.js").write_text(NODE_TESTS)
