@@ -111,6 +111,7 @@ def test_the_usual_commands_of_compose_do_what_a_script_expects(project):
         test "$($compose exec -T web sh -c 'exit 7' || echo $?)" = 7
         $compose run --rm web {TEST} web:8000
         test "$($compose run --rm web sh -c 'exit 8' || echo $?)" = 8
+        $compose run --rm web sh -c 'cd /.shoal-try && : >>log && ! touch sitecustomize.py && ! rm log'
         $compose down --volumes --remove-orphans
         test -z "$($compose ps --all --quiet)"
     """

@@ -73,7 +73,9 @@ class PluginLink:
         """The containers of services that have the plugins in this run."""
         self._silent_passes: Counter[str] = Counter()
         self.container_mounts: Sequence[Mapping[str, Any]] = (
-            {"Type": "bind", "Source": self._folder, "Target": MOUNTED},
+            # This machine runs the plugins and empties the log, so a container must not replace either.
+            {"Type": "bind", "Source": self._folder, "Target": MOUNTED, "ReadOnly": True},
+            {"Type": "bind", "Source": str(self._log), "Target": f"{MOUNTED}/{LOG_FILE}"},
         )
         """The mounts for a container that the tests create, in the form of the Engine API."""
 
