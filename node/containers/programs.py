@@ -18,6 +18,7 @@ from ..model.container import (
     WaitCondition,
 )
 from ..model.output import DockerAttachOptions, DockerLogsOptions, Output
+from ..model.processes import ContainerProcesses
 from ..networks.running_sandbox import RunningSandbox
 from ..runtime.console import ConsoleReader
 from ..runtime.runtime import ContainerFileSystem
@@ -129,6 +130,11 @@ class ContainerProcessApi:
         task = instance.require_main_process(container.id)
         self._supervisor.emit(container, "top")
         return await task.list_processes()
+
+    async def inspect_processes(self, term: str) -> ContainerProcesses:
+        """Return what the processes of a container have open."""
+        container, instance = self._instances.find_record_and_instance(term)
+        return await instance.require_main_process(container.id).inspect_processes()
 
     def container_file_system(self, term: str) -> ContainerFileSystem:
         """Return a container's filesystem."""

@@ -21,6 +21,7 @@ from ..model import times
 from ..model.container import IMPOSSIBLE_PIDS, ContainerRecord, ContainerSpec, DockerTopRow, ExecSpec
 from ..model.mount import MountPoint
 from ..model.output import STDERR, STDOUT
+from ..model.processes import ContainerProcesses
 from ..runtime import capabilities, users
 from ..runtime.catalogue import Image
 from ..runtime.console import Console
@@ -204,6 +205,10 @@ class SimulatedTask:
         self.others[task] = None
         task._work.add_done_callback(lambda _: self.others.pop(task, None))
         return task
+
+    async def inspect_processes(self) -> ContainerProcesses:
+        """Return no processes, because stubs have no real ports or files."""
+        return ContainerProcesses()
 
     async def list_processes(self) -> list[DockerTopRow]:
         """List the container's processes for `docker top`, with their PIDs on the emulated host."""

@@ -16,6 +16,7 @@ from typing import Literal, Protocol
 from ..errors import Failed, InvalidParameter, NodeError
 from ..model.container import ContainerRecord, ContainerSpec, DockerTopRow, ExecSpec
 from ..model.mount import MountPoint, VolumeRecord
+from ..model.processes import ContainerProcesses
 from ..stack.sandbox import Sandbox
 from .catalogue import Image
 from .console import Console
@@ -214,6 +215,9 @@ class Task(Protocol):
 
     async def list_processes(self) -> list[DockerTopRow]:
         """List all processes of the container."""
+
+    async def inspect_processes(self) -> ContainerProcesses:
+        """Return what the real processes of the container have open."""
 
 
 class Runtime(Protocol):

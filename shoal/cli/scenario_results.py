@@ -12,6 +12,7 @@ from shoal.cli.results import Report
 from shoal.report.data_folders import write_damaged_folders
 from shoal.report.folder import write_lines, write_run_folder
 from shoal.report.junit import junit
+from shoal.report.operator import operator_lines
 from shoal.report.summary import summary
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
@@ -37,7 +38,7 @@ def scenario_report(
     again = replay_command(result)
 
     def as_json() -> dict[str, Any]:
-        fields = result.as_json()
+        fields = result.as_json() | {"summary": operator_lines(result)}
         if search is not None:
             fields["search"] = search.as_json(replay_command)
         return fields
@@ -60,6 +61,12 @@ def scenario_report(
     if result.world == "live" and search is None:  # its events have just been printed as they happened
         shown = replace(result, story=())
     *lines, last_line = summary(scenario, shown, "" if result.passed else again)
+    coverage = result.coverage
+    if search is not None and search.run_count:  # its summary has just been printed
+        opening = search.opening_lines() if not result.passed else operator_lines(result)
+        lines, coverage = [line for line in lines if line not in opening], search.coverage
+    if result.passed and coverage and (gap := coverage.describe_missing_failovers()):
+        last_line += f", but {gap}"
     other_failures = search.other_failures if search else []
     return Report(
         verdict=result.verdict,

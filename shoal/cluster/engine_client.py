@@ -38,6 +38,14 @@ IDLE_MAX, IDLE_S = 16, 30.0
 """How many connections are kept for later requests, and how long. A node closes them after 75 s."""
 
 
+def timeout_of_stop(path: str) -> float | None:
+    """Return the timeout in seconds of a stop with a long grace period; None for any other request."""
+    _, is_stop, grace = path.partition("/stop?t=")
+    if not (is_stop and grace.isdecimal()) or int(grace) < timeouts.HANG_S / 2:
+        return None
+    return int(grace) + timeouts.HANG_S * timeouts.timeout_scale_factor()
+
+
 class EngineClient:
     """Sends requests to the Engine API of one node. Every method but close() raises EngineApiError."""
 

@@ -106,6 +106,8 @@ class Engine(ABC):
 
     def explain_failure(self, scenario: Scenario, result: Result, *, has_pages: bool) -> Result:
         """Replay a failed run, and look for the cause of its first finding in runs with fewer faults."""
+        if result.has_failed_set_up and not self.options.replay:  # it has had no faults
+            return replace(result, run_log=())
         story, status = set(result.story), self.options.progress.status
         printed = [line for line in result.run_log if line not in story]
         result = self.replay_to_confirm_failure(scenario, result, has_pages=has_pages)

@@ -125,6 +125,12 @@ class GuestKernelEngine(Engine):
         experiment, alike = self.prepare_experiment(scenario, seed), seeds_likely_to_fail_alike(seed)
         return experiment.play_variation(scenario, alike[other_seed], self.without, Variation(selection))[0]
 
+    def survey_stores(self, scenario: Scenario) -> Result:
+        """Deploy a scenario, and return a result with the stores that run in it."""
+        return self.prepare_experiment(scenario, 0).play_variation(scenario, 0, (), Variation(surveys=True))[
+            0
+        ]
+
     def copy_damaged_folders(self, scenario: Scenario, result: Result) -> list[FolderCopy]:
         period = period_to_copy(result)
         if period is None or result.replay_differs or not has_data_folders(scenario):

@@ -63,6 +63,8 @@ class Variation(msgspec.Struct, frozen=True):
     faults: FaultSelection = FaultSelection()
     copied: tuple[float, float] = (0.0, 0.0)
     """The period in which the data folders of starting containers are copied."""
+    surveys: bool = False
+    """Whether the run only finds out which stores the deployment has."""
 
 
 class Play(Message, frozen=True):

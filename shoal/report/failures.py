@@ -54,6 +54,8 @@ def consequence_and_id_lines(result: Result, shown: Verdict) -> Iterator[str]:
         parts.append(counted(unchecked, "unfinished check"))
     if parts:
         yield f"The run also had {' and '.join(parts)}: --json has all"
+    if result.has_failed_set_up:  # accepting that would leave nothing to test
+        return
     cause, *later = verdict.findings
     if ends_the_run(cause):  # accepting it covers what follows from it
         later = [finding for finding in later if not may_follow_from_outage(finding)]

@@ -13,6 +13,7 @@ from shoal.judge.verdict import Harm, Verdict
 from shoal.node.chaos.durations import span
 from shoal.report import messages
 from shoal.report.failures import AcceptanceTally, consequence_and_id_lines, without_consequences
+from shoal.report.operator import operator_lines
 from shoal.report.traffic_table import table_lines
 from shoal.scenario.checks.started import has_user_programs_under_test
 from shoal.scenario.results.assertions import AssertionTally
@@ -53,6 +54,7 @@ def summary(scenario: Scenario, result: Result, again: str = "") -> Iterator[str
     ``again`` is the command that repeats the run. If it is given, the summary also shows that command and the
     events leading up to the first finding.
     """
+    yield from operator_lines(result)
     if result.coverage is not None:
         yield from result.coverage.untried_lines()
     yield from _measurement_lines(scenario, result)
@@ -60,7 +62,9 @@ def summary(scenario: Scenario, result: Result, again: str = "") -> Iterator[str
     accepted.count_run(result)
     yield from accepted.summary_lines()
     yield from outcome_summary_lines(result.checks)
-    if again and result.verdict.findings:
+    if result.has_failed_set_up:
+        yield from log_section(result.printed)
+    elif again and result.verdict.findings:
         yield from _lines_before_failure(result)
     if not result.passed:
         yield ""
@@ -76,6 +80,11 @@ def summary(scenario: Scenario, result: Result, again: str = "") -> Iterator[str
     yield verdict_line(
         result.verdict, f"{result.title} ({_describe_engine_and_seed(result)}, {result.lasted_s:.1f} s)"
     )
+
+
+def log_section(lines: Sequence[Line]) -> list[str]:
+    """Return the last lines of the containers' logs, one container after the other."""
+    return _format_section("What containers printed last:", sorted(lines, key=lambda line: line.who))
 
 
 def _measurement_lines(scenario: Scenario, result: Result) -> Iterator[str]:

@@ -23,7 +23,7 @@ from shoal.scenario.results.result import Result
 from shoal.scenario.results.traffic_figures import format_latency, format_percentage
 from shoal.scenario.results.workload_result import KINDS, OperationResult, WorkloadResult
 from shoal.scenario.schema import model
-from shoal.scenario.schema.roles import busiest_candidates
+from shoal.scenario.schema.roles import PRIMARY, listed_candidates
 
 Mark: TypeAlias = Literal["ok", "failed", "unknown", "lost", "wrong", "doubled"]
 Point: TypeAlias = tuple[float, float | None, Mark, str, str, str]
@@ -120,7 +120,9 @@ def _workload_notes(workload: WorkloadResult, result: Result) -> Iterator[str]:
 
 
 def _describe_role(role: str) -> str:
-    candidates = busiest_candidates(role, watches=())
+    candidates = listed_candidates(role, watches=())
+    if role.startswith(f"{PRIMARY}=") and len(candidates) > 1:
+        return "the primary, or else the busiest member,"
     return describe_busiest(candidates) if len(candidates) > 1 else role
 
 

@@ -14,10 +14,12 @@ from dataclasses import dataclass, field
 from typing import Any, Generic
 
 import msgspec
+from msgspec.structs import replace
 
 from shoal.judge.values import counted
 from shoal.judge.verdict import EXIT_CODES
 from shoal.report.failures import AcceptanceTally
+from shoal.report.operator import operator_lines
 from shoal.report.seeds import VerdictTally
 from shoal.scenario.results.assertions import AssertionTally
 from shoal.scenario.results.coverage import Coverage
@@ -54,8 +56,10 @@ class FailureGroup(Generic[RunT]):
 
     @property
     def id(self) -> str | None:
-        """The id with which a scenario can accept this failure; None for a Maelstrom test."""
-        return failure_id(self.first.verdict.findings[0]) if isinstance(self.first, Result) else None
+        """The id with which a scenario can accept this failure; None for a Maelstrom test or a set-up."""
+        if not isinstance(self.first, Result) or self.first.has_failed_set_up:
+            return None
+        return failure_id(self.first.verdict.findings[0])
 
     @property
     def failure_description(self) -> str:
@@ -80,6 +84,8 @@ class SeedSearch(Generic[RunT]):
         self.assertions = AssertionTally()
         self.coverage: Coverage | None = None
         """What the runs have covered, except the undecided ones."""
+        self.failed_set_up: Result | None = None
+        """The run whose system did not start. It ends the search, because the next seed would fare alike."""
         self.took_s = 0.0
         self._clock = clock
         self._undecided_seeds: list[int] = []
@@ -93,7 +99,7 @@ class SeedSearch(Generic[RunT]):
                 self.took_s = self._clock() - began
                 self._count_run(run)
                 yield run
-                if self.took_s >= self.options.budget_s or self._has_enough_failures:
+                if self.took_s >= self.options.budget_s or self._has_enough_failures or self.failed_set_up:
                     return
 
     @property
@@ -110,6 +116,7 @@ class SeedSearch(Generic[RunT]):
         elif run.verdict.undecided and len(self._undecided_seeds) < SEEDS_KEPT:
             self._undecided_seeds.append(run.seed)
         if isinstance(run, Result):
+            self.failed_set_up = run if run.has_failed_set_up else None
             self.accepted.count_run(run)
             self._untried |= dict.fromkeys(run.coverage.untried_lines() if run.coverage else ())
             self.assertions.merge_reports(run.assertions)
@@ -134,10 +141,13 @@ class SeedSearch(Generic[RunT]):
 
         ``again`` is a function that returns the shell command with which to repeat a run.
         """
+        yield from self.opening_lines()
         text = str(self.runs)
         if self.planned is not None and self.run_count < self.planned:
             text += f"; {self.planned - self.run_count} were not played"
-        if len(self.groups) >= GROUPS_MAX:
+        if self.failed_set_up:
+            text += f"; the system did not start with seed {self.failed_set_up.seed}, so the search has ended"
+        elif len(self.groups) >= GROUPS_MAX:
             text += f"; a search ends at {GROUPS_MAX} different failures"
         elif self.took_s >= self.options.budget_s and self.run_count != self.planned:
             text += "; the budget is spent"
@@ -164,6 +174,16 @@ class SeedSearch(Generic[RunT]):
         elif self.groups:  # its report comes only after a replay, which the user may interrupt
             yield describe_failed_seed(self.runs.worst_run)
             yield f"  {again(self.runs.worst_run)}"
+        if not self.groups and self.coverage and (gap := self.coverage.describe_missing_failovers()):
+            yield f"{gap[0].upper()}{gap[1:]}."
+
+    def opening_lines(self) -> list[str]:
+        """Return the sentences for an operator, with which the summary begins."""
+        if not isinstance(worst := self.runs.worst_run, Result):
+            return []
+        if worst.passed and self.coverage:
+            return operator_lines(replace(worst, coverage=self.coverage))
+        return operator_lines(worst)
 
     def as_json(self, again: Callable[[RunT], str]) -> dict[str, Any]:
         """Return the search's summary as a dict, which the option --json prints under the key "search".
@@ -171,6 +191,7 @@ class SeedSearch(Generic[RunT]):
         ``again`` is a function that returns the shell command with which to repeat a run.
         """
         return {
+            "summary": self.opening_lines() if self.run_count else [],
             "planned": self.planned,
             "played": self.run_count,
             "verdicts": {word: self.runs.counts[word] for word in EXIT_CODES},

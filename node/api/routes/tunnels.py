@@ -1,6 +1,7 @@
-"""Connects a caller to a TCP port, as a program in a container would. Docker has no such route.
+"""Lets a caller find the servers in a container, and connect as a program there would.
 
-The ready clients of workloads use it. It gives no more access than `docker exec` does.
+Docker has no such routes. The ready clients of workloads use them. They give no more access than
+`docker exec` does.
 """
 
 from __future__ import annotations
@@ -11,20 +12,27 @@ import os
 from functools import partial
 from typing import Any
 
+import msgspec
+
 from ...errors import InvalidParameter, Unavailable
 from ...interfaces import AbortableConnection
 from ...model.container import ContainerExit
 from ...tasks import start_task
 from ..backend import EngineApiBackend
-from ..http import Answer, HijackResponse, RawClientConnection, Request
+from ..http import Answer, HijackResponse, RawClientConnection, Request, json_response
 from ..router import route
 
 
 class TunnelRoutes:
-    """The route that opens a TCP connection from inside a container."""
+    """The routes that list the open ports and files of a container, and open a TCP connection from it."""
 
     def __init__(self, backend: EngineApiBackend) -> None:
         self._programs = backend.programs
+
+    @route("GET", "/containers/{name}/shoal-processes")
+    async def inspect_processes(self, request: Request, name: str) -> Answer:
+        """List the container's processes, with their listening ports and the files that they write."""
+        return json_response(msgspec.to_builtins(await self._programs.inspect_processes(name)))
 
     @route("POST", "/containers/{name}/shoal-tunnel")
     async def open_tunnel(self, request: Request, name: str) -> Answer:

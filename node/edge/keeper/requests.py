@@ -20,6 +20,7 @@ from .interfaces import open_packet_sockets
 from .messages import ReplySender
 from .mirrors import NetworkDeviceSpec
 from .networks import InterfaceSpec, NetworkNamespaceManager
+from .process_details import read_container_processes
 from .programs import (
     ContainerProcessManager,
     docker_top_rows,
@@ -292,6 +293,10 @@ class ProgramRequestHandlers:
     def processes(self, reply: ReplySender[list[dict[str, Any]]], pid: int) -> None:
         """List the processes of a container."""
         reply.send(docker_top_rows(pid))
+
+    def process_details(self, reply: ReplySender[dict[str, Any]], pid: int) -> None:
+        """Reply with what the processes of a container have open."""
+        reply.send(read_container_processes(pid))
 
     def open_pidfds(self, reply: ReplySender[list[int]], pids: list[int]) -> None:
         """Reply with those of the PIDs whose processes exist, and with a pidfd for each."""

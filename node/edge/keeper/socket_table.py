@@ -1,4 +1,4 @@
-"""Reads the sockets of the current network namespace from /proc/net (proc(5))."""
+"""Reads the sockets of a network namespace from /proc/net (proc(5))."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ class SocketRow(NamedTuple):
     inode: int
 
 
-def read_sockets(protocol: str) -> Iterator[SocketRow]:
-    """Yield the IPv4 and IPv6 sockets of "tcp" or "udp" that a process has."""
+def read_sockets(protocol: str, process: str = "thread-self") -> Iterator[SocketRow]:
+    """Yield the open IPv4 and IPv6 sockets of "tcp" or "udp" in the network namespace of a process."""
     for table in (protocol, f"{protocol}6"):
         try:
-            with open(f"/proc/thread-self/net/{table}") as file:
+            with open(f"/proc/{process}/net/{table}") as file:
                 rows = [line.split() for line in file][1:]
         except FileNotFoundError:
             continue  # a kernel without IPv6

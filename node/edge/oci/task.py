@@ -16,12 +16,16 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Concatenate
 
+import msgspec
+
+from shoal.decoding import prepared
 from shoal.linux import syscalls
 from shoal.machine import timeouts
 
 from ...errors import Failed, TimedOut
 from ...model.container import DockerTopRow, ExecSpec
 from ...model.output import STDERR, STDOUT
+from ...model.processes import ContainerProcesses
 from ...runtime import users
 from ...runtime.console import Console
 from ...runtime.runtime import NotExecutable, describe_chdir_failure
@@ -248,6 +252,14 @@ class RealContainerProcess:
 
         task.ended.add_done_callback(add_cpu_time)
         return task
+
+    async def inspect_processes(self) -> ContainerProcesses:
+        try:
+            fields = await self._keeper.run_request(ProgramRequestHandlers.process_details, pid=self.pid)
+        except KeeperError:  # then the processes have ended, too
+            return ContainerProcesses()
+        processes: ContainerProcesses = msgspec.convert(fields, prepared(ContainerProcesses))
+        return processes
 
     async def list_processes(self) -> list[DockerTopRow]:
         try:

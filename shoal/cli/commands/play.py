@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -17,6 +18,12 @@ from shoal.cli.seeds import (
     seed_search_from_options,
     with_accepted_ids,
 )
+
+if TYPE_CHECKING:
+    from shoal.scenario.results.result import Result
+    from shoal.scenario.schema.model import Scenario
+
+FUSE_DEVICE = "/dev/fuse"
 
 
 @click.command()
@@ -44,9 +51,13 @@ def command(
     shoal play examples/partition.yaml                  on a new cluster
     shoal play examples/partition.yaml --name default   on a running one
     shoal play examples/project/lost-host.yaml          with a Compose project
+    shoal play compose.yaml                             search the stores of a project
     shoal play mine.yaml --seeds 20                     until a seed fails
     shoal play mine.yaml --keep run-1                   keep the logs and a report
     shoal play mine.yaml --python .venv/bin/python      with packages of your own
+
+    FILE is a scenario, or a Compose project. For a project, Shoal finds the stores that run in it, saves a
+    scenario for them beside it, and plays the seeds 1 to 10.
 
     At the end, and after Ctrl-C, Shoal heals the faults, removes the new networks and containers, and
     restarts killed hosts. Exit code 0: passed; 1: failed; 2: cannot be played on this cluster; 3: undecided.
@@ -56,11 +67,21 @@ def command(
     from shoal.cli.live_runs import LiveScenarioRunner
     from shoal.cluster.testbed.compose.runner import read_model
     from shoal.engines.python_warning import warn_in_command
+    from shoal.scenario.files.compose_files import is_compose_project
     from shoal.scenario.files.load import ScenarioError, load
     from shoal.scenario.worlds.testbed import Unsupported
 
+    is_project = is_compose_project(file)
+    if is_project:
+        from shoal.cli.compose_search import with_default_seeds
+
+        options = with_default_seeds(options)
     request = seed_search_from_options(options)
     try:
+        if is_project:
+            if isinstance(derived := _derive_scenario(file, name or "", writer, python, options), int):
+                return derived
+            file = derived
         scenario = with_accepted_ids(load(file, read_model=read_model), options["accept"])
         scenario = structs.replace(scenario, settings={**scenario.settings, **python})
         warn_in_command(scenario, file, name)
@@ -82,3 +103,32 @@ def command(
         return writer.run_and_write(runner)
     except (ScenarioError, Unsupported, *OWN_TIMEOUTS) as error:
         return report_error(error)
+
+
+def _derive_scenario(
+    project: Path, cluster: str, writer: ResultWriter, python: dict[str, str], options: dict[str, Any]
+) -> Path | int:
+    """Return the file of the scenario for a project's stores, or an exit code. Raises as a run does."""
+    from msgspec import structs
+
+    from shoal.cli.compose_search import ProjectSurvey
+    from shoal.cli.terminal import StatusLine
+    from shoal.cluster.testbed.play import play
+    from shoal.scenario.schema.variant import ScenarioWithChangedFaults
+
+    status = StatusLine()
+
+    def survey(scenario: Scenario) -> Result:
+        variant = ScenarioWithChangedFaults.from_scenario(with_accepted_ids(scenario, options["accept"]))
+        return play(
+            structs.replace(variant, surveys=True, settings=python),
+            cluster,
+            emit=lambda _, what: status(what),
+            log=status,
+            local_images=not options["no_local_images"],
+        )
+
+    has_fuse = bool(cluster) or os.access(FUSE_DEVICE, os.R_OK | os.W_OK)
+    if not has_fuse:
+        click.echo(f"Not tested: power failures, because they need access to {FUSE_DEVICE}.", err=True)
+    return ProjectSurvey(project, "play", survey, has_fuse).scenario_file_or_exit_code(writer)

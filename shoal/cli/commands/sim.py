@@ -29,6 +29,7 @@ from shoal.machine.architecture import why_no_guest_kernel
 
 if TYPE_CHECKING:
     from shoal.engines.engine import Engine
+    from shoal.scenario.results.result import Result
     from shoal.scenario.schema.model import Scenario
 
 _PROMPT = (
@@ -107,8 +108,12 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
     shoal sim mine.yaml --budget 10m --keep-going      list all failures
     shoal sim examples/node-crash.yaml --seeds 100 --reconvergence --report t.html
     shoal sim examples/gallery/redis/power-failure.yaml      real programs
+    shoal sim compose.yaml                       search the stores of a project
     shoal sim mine.yaml --seed 412 --debug       stop at the failure
     shoal sim mine.yaml --python .venv/bin/python      with packages of your own
+
+    FILE is a scenario, or a Compose project. For a project, Shoal finds the stores that run in it, saves a
+    scenario for them beside it, and plays the seeds 1 to 10.
 
     The same file and seed give the same run. Real programs run in a guest kernel (user-mode Linux), which
     Shoal builds when it is first needed.
@@ -121,13 +126,23 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
     from shoal.cli.sim_runs import ReconvergenceRunner, SimulationRunner, print_engine_choice
     from shoal.node.config import ConfigError
     from shoal.node.errors import NodeError
+    from shoal.scenario.files.compose_files import is_compose_project
     from shoal.scenario.files.load import ScenarioError
     from shoal.scenario.worlds.testbed import Unsupported
 
     options |= {"json": writer.as_json, "keep": writer.folder}
+    is_project = is_compose_project(file)
+    if is_project:
+        from shoal.cli.compose_search import with_default_seeds
+
+        options = with_default_seeds(options)
     _check_options(options | {"report": writer.html, "junit": writer.junit})
     seed, request = options["seed"], seed_search_from_options(options)
     try:
+        if is_project:
+            if isinstance(derived := _derive_scenario(file, writer, options), int):
+                return derived
+            file = derived
         scenario, engine = _load_scenario_and_engine(file, options)
         with closing(engine):
             if options["debug"] or options["stop_at"] is not None:
@@ -141,6 +156,39 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
             return writer.run_and_write(SimulationRunner(engine, scenario, request, writer, options))
     except (ScenarioError, Unsupported, ConfigError, NodeError) as error:
         return report_error(error)
+
+
+def _derive_scenario(project: Path, writer: ResultWriter, options: dict[str, Any]) -> Path | int:
+    """Return the file of the scenario for a project's stores, or an exit code. Raises as a run does."""
+    from contextlib import closing
+
+    from msgspec.structs import replace
+
+    from shoal.cli.compose_search import ProjectSurvey
+    from shoal.engines.engine import EngineOptions
+    from shoal.engines.guest import GuestKernelEngine
+    from shoal.guest.choice import choose_engine, require_engine
+    from shoal.guest.progress import Progress
+
+    if options["trace"]:
+        raise click.UsageError(
+            "--trace shows the simulator's events, and a project has real programs: use --keep"
+        )
+    engine_options = EngineOptions(
+        cluster=options["name"] or "",
+        local_images=not options["no_local_images"],
+        keep=options["keep"],
+        progress=Progress(print_stderr_line, StatusLine()),
+    )
+
+    def survey(scenario: Scenario) -> Result:
+        scenario = replace(with_accepted_ids(scenario, options["accept"]), settings=options["python"])
+        choice, live = choose_engine(scenario), suggested_command(f"play {shlex.quote(str(project))}")
+        require_engine(scenario, choice, f'"{live}"')
+        with closing(GuestKernelEngine(project, engine_options, choice)) as engine:
+            return engine.survey_stores(scenario)
+
+    return ProjectSurvey(project, "sim", survey).scenario_file_or_exit_code(writer)
 
 
 def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scenario, Engine]:

@@ -17,7 +17,7 @@ from types import TracebackType
 from typing import TypeVar
 
 from shoal.cluster.connections import connect_store
-from shoal.cluster.engine_client import TIMED_OUT, EngineApiError, EngineClient
+from shoal.cluster.engine_client import TIMED_OUT, EngineApiError, EngineClient, timeout_of_stop
 from shoal.cluster.hosts.host import freeze_together, open_hosts
 from shoal.cluster.live import idle_nodes
 from shoal.cluster.record import ClusterError, ClusterTimedOut, require_live_cluster
@@ -307,7 +307,7 @@ class LiveTestbed:
 
     async def _send_api_request(self, node: str, method: str, path: str, body: object) -> Outcome:
         def ask() -> Outcome:
-            status, data = self._engines[node].request(method, path, body)
+            status, data = self._engines[node].request(method, path, body, timeout_s=timeout_of_stop(path))
             return Outcome(status, data.decode(errors="replace"))
 
         return await self._call_engine_api_in_thread(node, ask)

@@ -38,7 +38,7 @@ BYTES_MAX = 512 << 20
 PAGE = b'<head><meta charset="utf-8"/><meta http-equiv="Content-Security-Policy"'
 LEFT_OUT = (
     *(".git", "__pycache__", ".pytest_cache", ".mypy_cache", ".ruff_cache"),
-    *("*.smaller.yaml", "shoal-try-files"),
+    *("*.smaller.yaml", "*.shoal.yaml", "*.shoal-*.yaml", "shoal-try-files"),
 )
 SIGNS = {".html": PAGE, ".xml": f"({WORLD}, seed ".encode(), ".pcapng": b"shoal capture"}
 """By file suffix, the bytes near the start of a file that identify a report or capture by Shoal."""

@@ -153,7 +153,7 @@ async def _deploy_and_play(
             timeouts.count_all_time()
             notes = tuple(project.multi_host_notes(scenario)) if project else ()
             whole = project.add_networks_and_client_container(scenario) if project else scenario
-            whole = with_selected_faults(whole, request.variation.faults)
+            whole = with_selected_faults(whole, request.variation.faults, surveys=request.variation.surveys)
             recording.batch_s = testbed.choose_packet_batches(whole)
             player = TimelinePlayer(whole, testbed, request.seed, emit=emit, deployment=deployment)
             player.call_on_progress(lambda at, operations: device.send(Reached(at, operations)))

@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
+
+from msgspec.structs import replace
+
 from shoal.scenario.checks.at_risk import with_write_counts_around_faults
 from shoal.scenario.checks.evidence import CheckResult, RunObservations
-from shoal.scenario.results.outcomes import Claim
+from shoal.scenario.results.outcomes import CheckOutcome, Claim
+from shoal.scenario.results.stores import StoreResult
+from shoal.scenario.results.workload_result import WorkloadResult
 
 HISTORY_IS_RIGHT = "history is right"
 
@@ -18,6 +24,8 @@ def check_workloads(run: RunObservations) -> CheckResult:
     for workload in run.traffic.workloads:
         if not workload.is_scripted:
             result = workload.judge_operations(finds_all_bugs=bool(run.scenario.accept))
+            if workload.store is not None:
+                result = _with_store(result, run.traffic.stores.describe(workload.store))
             results.append(
                 run.parties.attribute_workload_blame(
                     with_write_counts_around_faults(result, run.faults), run.faults
@@ -36,4 +44,20 @@ def check_workloads(run: RunObservations) -> CheckResult:
         for workload in run.traffic.workloads
         if workload.spec.may_differ
     ]
-    return CheckResult([*unfinished, *judged, *waived], results)
+    return CheckResult([*unfinished, *judged, *waived, *_data_outside_data_folders(results)], results)
+
+
+def _with_store(result: WorkloadResult, store: StoreResult) -> WorkloadResult:
+    notes = (*result.notes, *store.describe_holders(), *store.describe_unkept_data())
+    return replace(result, store=store, notes=notes)
+
+
+def _data_outside_data_folders(results: Sequence[WorkloadResult]) -> Iterator[CheckOutcome]:
+    """Yield an outcome for each server whose data the faults of its `data` folders cannot reach."""
+    places = dict.fromkeys(place for result in results if result.store for place in result.store.places)
+    for place in places:
+        if place.misses_data_key:
+            yield Claim("keeps its data in `data`", place.container).unchecked(
+                f"{place.container} keeps its data in {place.folder}, outside its `data` folders, so no "
+                "power failure or disk fault reaches them: correct `data`, or the server's settings"
+            )

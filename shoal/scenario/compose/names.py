@@ -13,6 +13,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from shoal.scenario.compose import deploy
+from shoal.scenario.schema.model import HELPER
 
 Model: TypeAlias = Mapping[str, Any]
 """A project as `docker compose config` prints it."""
@@ -20,8 +21,18 @@ Model: TypeAlias = Mapping[str, Any]
 NAME = "play"
 """The Compose project name of a run. It is not the user's, because its volumes are removed at the end."""
 PROJECT_LABEL, SERVICE_LABEL = "com.docker.compose.project", "com.docker.compose.service"
-CLIENT = "client"
-CONTAINER_FIELDS = ("container", "containers", "to", "source", "addresses", "runs_in")
+CLIENT = HELPER
+CONTAINER_FIELDS = (
+    "container",
+    "containers",
+    "to",
+    "source",
+    "addresses",
+    "runs_in",
+    "spared",
+    "coordinators",
+    "replaced",
+)
 NETWORK_FIELDS = ("network", "networks")
 
 Part = TypeVar("Part")

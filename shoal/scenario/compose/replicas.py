@@ -39,7 +39,7 @@ def expand_replica_names(names: Sequence[str], replicas: Replicas) -> tuple[str,
 def expand_container_lists(part: Part, replicas: Replicas) -> Part:
     """Return a part of a scenario with each `web-*` in its container lists expanded to the replicas."""
     changes: dict[str, Any] = {}
-    for field in ("containers", "to", "source", "addresses"):
+    for field in ("containers", "to", "source", "addresses", "spared", "coordinators", "replaced"):
         if isinstance(names := getattr(part, field, None), tuple):
             changes[field] = expand_replica_names(names, replicas)
     return replace(part, **changes)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 
+from shoal.advice.suggestions import suggested_command
 from shoal.scenario.compose.databases import system_of
 from shoal.scenario.compose.placed import ComposeProjectOnHosts
 from shoal.scenario.schema.model import Scenario
@@ -25,3 +27,6 @@ def ready_client_suggestions(scenario: Scenario, project: ComposeProjectOnHosts 
             entry = f"{{system: {system}, model: set, from: [{', '.join(servers)}]}}"
             split = " (one entry for each cluster)" if len(servers) > 1 else ""
             yield f"Shoal has a ready client for {system}. To use it, add to traffic{split}: {entry}"
+    if project is not None and not tested and any(systems.values()):
+        command = suggested_command(f"play {shlex.quote(str(scenario.compose_files[0]))}")
+        yield f'These are guesses from the names of images. "{command}" derives a scenario from what runs'

@@ -17,7 +17,7 @@ from shoal.scenario.worlds.testbed import Outcome, Testbed
 
 Verb = Literal["start", "stop", "kill", "restart", "crash", "pause", "unpause"]
 """A lifecycle operation on a container. "crash" is a restart without a grace period."""
-PATHS = {"stop": "stop?t=0", "crash": "restart?t=0"}
+PATHS = {"crash": "restart?t=0"}
 
 
 class DockerClient(ContainerCommandRunner):
@@ -123,10 +123,17 @@ class DockerClient(ContainerCommandRunner):
         was_expected = placed.expected
         if verb != "unpause":
             placed.expected = verb not in ("kill", "stop")
-        outcome = await self.send_container_request(name, "POST", f"/{PATHS.get(verb, verb)}")
+        path = await self._stop_path(name) if verb == "stop" else PATHS.get(verb, verb)
+        outcome = await self.send_container_request(name, "POST", f"/{path}")
         if not is_success_or_unchanged(outcome) and verb not in ("stop", "unpause"):
             placed.expected = was_expected
         return outcome
+
+    async def _stop_path(self, name: str) -> str:
+        """Return the path of `docker stop`. It names a container's own grace period, for the timeout."""
+        inspected = await self.send_container_request(name, "GET", "/json")
+        grace_s = json.loads(inspected.text)["Config"].get("StopTimeout") if ok(inspected) else None
+        return "stop" if grace_s is None else f"stop?t={grace_s}"
 
     async def recreate_container(self, name: str) -> Outcome:
         """Remove a container and run a new one from the same spec, so that its files are lost."""

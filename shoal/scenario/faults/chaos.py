@@ -69,6 +69,7 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
         until=until,
         undrawn=tuple(undrawn_disk_faults(scenario)),
         targets=frozenset(name for chaos in scenario.chaos for name in chaos.nodes or chaos.containers),
+        coordinators=frozenset(name for chaos in scenario.chaos for name in chaos.coordinators),
     )
     if recipes:
         lasts = Seconds(max(planned_duration_of(variant), *(recipe.end_s for recipe in recipes)))

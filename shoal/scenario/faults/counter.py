@@ -22,6 +22,7 @@ from shoal.scenario.faults.record import Fault, FaultHistory, FaultOnNode
 from shoal.scenario.results.fault_effects import FaultEffect, Unit
 from shoal.scenario.schema import model
 from shoal.scenario.schema.call_fault_steps import CallFaultStep
+from shoal.scenario.schema.descriptions import describe_absence
 from shoal.scenario.schema.fault_steps import ClockSkewStep
 from shoal.scenario.schema.injections import CLOCK_ADVICE, node_groups_of, skews_only_host_clocks
 from shoal.scenario.schema.model import fault_duration_of
@@ -160,11 +161,14 @@ class FaultEffectCounter:
 def _build_effect(fault: Fault, unit: Unit, matched: int, advice: str) -> FaultEffect:
     early = {"heal": "healed early", "step": "a step ended it early"}.get(fault.why or "")
     point = None if fault.why == "refusal" else crash_point_of(fault.step)
+    targets, happened = describe_absence(fault.step)
     return FaultEffect(
         step=fault.number,
         what=fault.what,
         id=fault.step.id,
         kind=str(fault.step.__struct_config__.tag),
+        targets=targets,
+        happened=happened,
         at=fault.began,
         ended=fault.ended,
         ended_by=fault.why,

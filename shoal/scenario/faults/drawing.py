@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from shoal.node.chaos.faults import Direction
 from shoal.node.disk_faults.ext4 import DiskModel
+from shoal.scenario.faults.cuts import CutSides
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import ChaosKind, ScenarioChaos
 from shoal.scenario.schema.fault_steps import FAULT_STEPS, ClockSkewStep, PartitionStep
@@ -62,6 +63,7 @@ class FaultGenerator:
         self._rng = rng
         self._disk: DiskModel = chaos.disk or ("ext4" if has_real_disks(scenario) else "strict")
         self._targets = chaos.nodes or chaos.containers
+        self._sides = CutSides(chaos, scenario)
         self._busy_until = dict.fromkeys(self._targets, 0.0)
         """Target -> the time until which it is down or frozen."""
 
@@ -87,7 +89,7 @@ class FaultGenerator:
         match kind:
             case "partition" | "one-way":
                 return self._random_partition_step(at, lasts, one_way=kind == "one-way")
-            case "kill" | "restart" | "lose-files" | "pause" | "power-failure" | "crash-point":
+            case "kill" | "restart" | "lose-files" | "replace" | "pause" | "power-failure" | "crash-point":
                 return self._random_lifecycle_step(kind, at, lasts)
             case "ring" | "bridge":
                 members = tuple(self._rng.sample(self._targets, len(self._targets)))
@@ -114,24 +116,26 @@ class FaultGenerator:
         return row(at=at, lasts=lasts, on=on, containers=containers, **own)
 
     def _random_partition_step(self, at: Seconds, lasts: Seconds, *, one_way: bool) -> model.AnyStep | None:
-        """Return a step that cuts off up to half of the target nodes or containers from the other targets.
+        """Return a step that cuts off up to half of the target nodes or containers.
 
-        If the targets include a role, one random target is cut off from everything instead. Otherwise two
-        targets are needed, and the result is None with fewer.
+        If the targets include a role, one random target is cut off from everything instead. Otherwise a
+        second target or a coordinator is needed, and the result is None without.
         """
         direction = Direction.OUTGOING if one_way else Direction.BOTH
         if any(map(is_role, self._targets)):  # who the rest is, is not known yet
             target = (self._rng.choice(self._targets),)
             on, containers = (target, ()) if self._chaos.nodes else ((), target)
             return PartitionStep(at=at, lasts=lasts, on=on, containers=containers, direction=direction)
-        if len(self._targets) < 2:
+        if len(self._targets) < 2 and not self._chaos.coordinators:
             return None
-        some = set(self._rng.sample(self._targets, self._rng.randint(1, len(self._targets) // 2)))
+        some = set(self._rng.sample(self._targets, self._rng.randint(1, max(1, len(self._targets) // 2))))
         cut = tuple(name for name in self._targets if name in some)
         rest = tuple(name for name in self._targets if name not in some)
         if self._chaos.nodes:
             return PartitionStep(at=at, lasts=lasts, groups=(cut, rest), one_way=one_way)
-        return PartitionStep(at=at, lasts=lasts, containers=cut, to=rest, direction=direction)
+        return self._sides.cut_off(
+            PartitionStep(at=at, lasts=lasts, containers=cut, direction=direction), self._rng
+        )
 
     def _random_command_step(self, at: Seconds, lasts: Seconds) -> model.AnyStep | None:
         """Return a step that runs the user's custom fault command against a random node or container.
@@ -194,5 +198,5 @@ class FaultGenerator:
                 return replace(crash, **targets)
             case "pause":
                 return model.PauseStep(at=at, lasts=lasts, optional=True, **targets)
-        loses = kind == "lose-files"
-        return model.RestartStep(at=at, loses_files=loses, optional=True, **targets)
+        restart = model.RestartStep(at=at, optional=True, **targets)
+        return replace(restart, loses_files=kind == "lose-files", new_container=kind == "replace")

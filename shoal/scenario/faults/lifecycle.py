@@ -11,7 +11,7 @@ from typing import cast
 
 from shoal.node.errors import NodeError
 from shoal.node.tasks import TaskScope
-from shoal.scenario.compose.empty_disk import recreate_with_empty_volumes
+from shoal.scenario.compose.replacement import ContainerReplacer, recreate_with_empty_volumes
 from shoal.scenario.docker.client import DockerClient, Verb, error_message, is_success_or_unchanged, ok
 from shoal.scenario.faults.counter import FaultEffectCounter
 from shoal.scenario.faults.crashes import CrashInjector
@@ -55,6 +55,7 @@ class LifecycleStepExecutor:
         self._placeholders = itertools.count(1)
         self._all_down = asyncio.Event()
         self._all_down.set()
+        self._replacer = ContainerReplacer(testbed, docker)
         self.tried_points = TriedCrashPoints(record)
         self._crashes = CrashInjector(
             testbed, docker, record, tasks, self._kill_container, self._undo_fault, self.tried_points
@@ -158,6 +159,8 @@ class LifecycleStepExecutor:
                     self._record.close(other, "host")
         placed = self._docker.containers.get(step.container)
         host = placed.node if placed and not self._record.is_node_unavailable(placed.node) else ""
+        if placed and isinstance(step, model.RestartStep) and step.new_container:
+            fault.notes += await self._replacer.describe_files_at_risk(step.container)
         try:
             await self._apply_step_to_target(step)
         except StepFailed as error:
@@ -221,6 +224,8 @@ class LifecycleStepExecutor:
                 if placed.service
                 else self._docker.recreate_container(name)
             )
+        elif isinstance(step, model.RestartStep) and step.new_container:
+            outcome = await self._replacer.replace_container(name)
         elif isinstance(step, model.KillStep) and step.new_address:
             addresses = await dynamic_addresses(self._docker, name)
             if is_success_or_unchanged(outcome := await self._docker.change_state(name, "kill")):

@@ -26,6 +26,7 @@ from shoal.scenario.faults.drawing import (
 )
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import Pick, RecipeKind, ScenarioChaos
+from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.planned import can_observe_successful_requests, planned_end_of
 from shoal.scenario.schema.roles import is_role
 from shoal.scenario.schema.targets import number_of_targets_to_pick
@@ -35,7 +36,7 @@ from shoal.scenario.validation.recipe_kinds import hosts_of_data_containers, tar
 SHARES: dict[RecipeKind, float] = {
     "kill": 0.6, "power-failure": 0.5, "crash-point": 0.6, "command": 0.7, "partition": 0.5, "pause": 0.3,
     "slow-disk": 0.3, "one-way": 0.25, "delay": 0.25, "bridge": 0.15, "loss": 0.15, "restart": 0.3,
-    "full-disk": 0.5, "failing-disk": 0.5,
+    "full-disk": 0.5, "failing-disk": 0.5, "replace": 0.3,
 }  # fmt: skip
 """The share of the seeds that turn a kind on. It is also the kind's weight within a run."""
 CRASHES: tuple[RecipeKind, ...] = ("kill", "power-failure", "crash-point")
@@ -49,6 +50,11 @@ PICKS: tuple[tuple[Pick, ...], ...] = (
     ("one", "majority", "all"),
     ("majority", "all"),
 )
+OF_COORDINATORS: tuple[RecipeKind, ...] = ("kill", "pause", "restart", "partition")
+COORDINATOR_RATE = 0.3
+"""How often a fault of one of those kinds hits coordinators, if the entry has any."""
+REPLACES_ALL_RATE = 0.7
+"""`docker compose down` takes all members. A single new member would just copy the data of the others."""
 WAIT_RATE = 0.9
 AT_ONCE_RATE = 0.35
 """How often a fault follows the awaited write at once. That finds a reply that comes before its sync. But
@@ -84,7 +90,7 @@ class CommonRecipeFaultGenerator(FaultGenerator):
 
     shares = SHARES
     severe = SEVERE
-    rare: tuple[RecipeKind, ...] = ("restart", "slow-disk", "command", "full-disk", "failing-disk")
+    rare: tuple[RecipeKind, ...] = ("replace", "restart", "slow-disk", "command", "full-disk", "failing-disk")
     """The first seeds open with these kinds in turn, because a short search would seldom draw them."""
     theme = ""
     """What the seed is mainly about, for the summary."""
@@ -95,6 +101,8 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         super().__init__(chaos, scenario, rng)
         self._scenario, self._turn = scenario, turn
         self._targets = tuple(self._busy_until)
+        self._busy_until |= dict.fromkeys(chaos.coordinators, 0.0)
+        self._has_replaced = False
         self._reach = targets_by_fault_kind(chaos, scenario)
         self._hosts = hosts_of_data_containers(scenario) if chaos.nodes else {}
         """If the targets are hosts: the host of each container that a kill can hit."""
@@ -221,7 +229,11 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         lasts = round_to_milliseconds(min(lasts_s, self._until_s - at))
         if lasts < SHORTEST_S or not running:
             return None
+        if self._chaos.coordinators and kind in OF_COORDINATORS and rng.random() < COORDINATOR_RATE:
+            return self._random_fault_of_coordinators(kind, at, lasts)
         match kind:
+            case "replace":
+                return self._random_replacement(running, at, lasts)
             case "kill" | "power-failure" | "crash-point":
                 crash = self._random_crash_without_target(kind, self.kinds, at, lasts)
                 return replace(crash, **self._pick_and_reserve_fault_targets(running, latest_end_of(crash)))
@@ -241,6 +253,32 @@ class CommonRecipeFaultGenerator(FaultGenerator):
             case "command" if not self._chaos.undo:
                 return self._random_command_step(at, Seconds())  # its target stays free for a crash
         return self._random_fault_step(kind, at, lasts)
+
+    def _random_replacement(self, running: Sequence[str], at: Seconds, lasts: Seconds) -> model.RestartStep:
+        is_first, self._has_replaced = not self._has_replaced, True
+        count = max(number_of_targets_to_pick(pick, len(running)) for pick in self._chaos.pick or ("all",))
+        if not is_first and self._rng.random() > REPLACES_ALL_RATE:
+            count = 1
+        targets = self._reserve_targets(tuple(self._rng.sample(running, count)), at + lasts)
+        return model.RestartStep(at=at, new_container=True, optional=True, **targets)
+
+    def _random_fault_of_coordinators(
+        self, kind: RecipeKind, at: Seconds, lasts: Seconds
+    ) -> model.AnyStep | None:
+        rng, coordinators = self._rng, self._chaos.coordinators
+        if not (running := [name for name in coordinators if self._busy_until[name] < at]):
+            return None
+        count = min(len(running), number_of_targets_to_pick(rng.choice(self._picks), len(coordinators)))
+        names = tuple(rng.sample(running, count))
+        if kind == "partition":
+            others = (name for name in (*self._targets, *coordinators) if name not in names)
+            return PartitionStep(at=at, lasts=lasts, containers=names, to=tuple(others))
+        targets = self._reserve_targets(names, at + lasts)
+        if kind == "restart":
+            return model.RestartStep(at=at, optional=True, **targets)
+        return (model.KillStep if kind == "kill" else model.PauseStep)(
+            at=at, lasts=lasts, optional=True, **targets
+        )
 
     def _random_duration_s(self, kind: RecipeKind) -> float:
         """Draw a duration on a logarithmic scale, because the system's timeouts are not known."""

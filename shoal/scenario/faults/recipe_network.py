@@ -20,7 +20,7 @@ from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import RecipeKind
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.planned import can_observe_successful_requests
-from shoal.scenario.schema.roles import BUSIEST, is_role
+from shoal.scenario.schema.roles import BUSIEST, PRIMARY, is_role
 from shoal.scenario.schema.values import Seconds
 
 NETWORK_SHARES: dict[RecipeKind, float] = {kind: share / 5 for kind, share in SHARES.items()} | {
@@ -38,6 +38,7 @@ class Failover(NamedTuple):
 
     kinds: tuple[RecipeKind, ...]
     ending: Ending = "return"
+    way: Literal["away", "from coordinators", "killed"] = "away"
 
 
 FAILOVERS = (
@@ -58,6 +59,14 @@ FAILOVERS = (
     Failover(("partition",), "swap"),
 )
 """A seed goes through these in order."""
+WITH_COORDINATORS = (
+    FAILOVERS[0],
+    # The primary still has its replicas, so it has no reason to refuse writes.
+    Failover(("partition",), way="from coordinators"),
+    Failover(("kill",), way="killed"),
+    *FAILOVERS[1:],
+)
+"""The failovers of a system in which others than its members choose the primary."""
 FAILOVER_STRIDE = 4
 """How much further down that list each seed begins."""
 AIM_RATE = 0.85
@@ -77,8 +86,9 @@ class NetworkFaultGenerator(CommonRecipeFaultGenerator):
     def _random_faults_from(self, begins: float) -> Iterator[model.AnyStep]:
         share = FAILOVER_SHARES[self._turn % len(FAILOVER_SHARES)]
         last_s = begins + share * (self._until_s - begins)
-        first = self._turn * FAILOVER_STRIDE % len(FAILOVERS)
-        for failover in cycle(filter(self._is_possible, FAILOVERS[first:] + FAILOVERS[:first])):
+        failovers = WITH_COORDINATORS if self._sides.deciders else FAILOVERS
+        first = self._turn * FAILOVER_STRIDE % len(failovers)
+        for failover in cycle(filter(self._is_possible, failovers[first:] + failovers[:first])):
             at = begins + log_uniform(self._rng, *self._chaos.every)
             if at >= last_s:
                 break
@@ -106,7 +116,8 @@ class NetworkFaultGenerator(CommonRecipeFaultGenerator):
         rng, ending = self._rng, failover.ending
         faults = self._absence_of(self._random_aim(), failover, at)
         steps = [*self._wait_for_write_step(at), *faults]
-        if "kill" in failover.kinds and (kill := self._crash_of_all("kill", at + rng.uniform(*KILL_AFTER_S))):
+        kills_during_cut = "kill" in failover.kinds and failover.way != "killed"
+        if kills_during_cut and (kill := self._crash_of_all("kill", at + rng.uniform(*KILL_AFTER_S))):
             steps.append(kill)
             at = Seconds(kill.at + model.fault_duration_of(kill))
         steps.append(self._wait_for_failover_after(at))
@@ -137,9 +148,15 @@ class NetworkFaultGenerator(CommonRecipeFaultGenerator):
         return model.WaitStep(at=at, until=model.FAILOVER, within=self._failover_limit, optional=True)
 
     def _absence_of(self, target: str, failover: Failover, at: Seconds) -> list[model.AnyStep]:
-        """Return the cut, the pause or both, with which a failover begins."""
+        """Return the kill, the cut, the pause, or the last two, with which a failover begins."""
         faults: list[model.AnyStep] = []
         lasts = self._failover_limit
+        if failover.way == "killed":
+            return [model.KillStep(at=at, id="kill", lasts=lasts, container=target, optional=True)]
+        if failover.way == "from coordinators":
+            return [
+                PartitionStep(at=at, id="cut", lasts=lasts, containers=(target,), to=self._sides.deciders)
+            ]
         for kind in failover.kinds:
             if kind == "pause":
                 where: dict[str, Any] = {"node" if self._chaos.nodes else "container": target}
@@ -154,18 +171,19 @@ class NetworkFaultGenerator(CommonRecipeFaultGenerator):
         return super()._random_partition_step(at, lasts, one_way=one_way)
 
     def _random_aim(self) -> str:
-        """Return a target. If the user has given no role, it is mostly the busiest sender."""
-        has_role = any(map(is_role, self._targets)) or BUSIEST in self._scenario.watch
+        """Return a target. If the user has given no role, it is mostly the primary or the busiest sender."""
+        role = PRIMARY if any(traffic.system for traffic in self._scenario.traffic) else BUSIEST
+        has_role = any(map(is_role, self._targets)) or role in self._scenario.watch
         if has_role or self._rng.random() > AIM_RATE:
             return self._rng.choice(self._targets)
-        return f"{BUSIEST}={','.join(self._rng.sample(self._targets, len(self._targets)))}"
+        return f"{role}={','.join(self._rng.sample(self._targets, len(self._targets)))}"
 
     def _cut_off(self, target: str, at: Seconds, lasts: Seconds, *, one_way: bool) -> PartitionStep:
-        """Cut a target off from the other targets, or from everything if those include a role."""
+        """Cut a target off. If the targets include a role, even its clients lose it."""
         step = PartitionStep(at=at, lasts=lasts, direction=Direction.OUTGOING if one_way else Direction.BOTH)
         rest = tuple(name for name in self._targets if name != target)
         if any(map(is_role, self._targets)):
             return replace(step, on=(target,)) if self._chaos.nodes else replace(step, containers=(target,))
         if self._chaos.nodes:
             return PartitionStep(at=at, lasts=lasts, groups=((target,), rest), one_way=one_way)
-        return replace(step, containers=(target,), to=rest)
+        return self._sides.cut_off(replace(step, containers=(target,)), self._rng)

@@ -33,7 +33,7 @@ def recipe_for_seed(
     reach = targets_by_fault_kind(chaos, scenario)
     generators = [CommonRecipeFaultGenerator] * CYCLE
     targets = {*chaos.nodes, *chaos.containers}
-    has_members = len(targets) > 1 or any(map(is_role, targets))
+    has_members = len(targets) > 1 or bool(chaos.coordinators) or any(map(is_role, targets))
     if has_members and reach.keys() & NETWORK:
         for place in NETWORK_SEEDS:
             generators[place] = NetworkFaultGenerator

@@ -25,7 +25,9 @@ from shoal.node.errors import NodeError
 from shoal.node.model.times import parse_duration
 from shoal.node.text import TextDecodeError, decode_text
 from shoal.scenario.compose.placed import replica_names
+from shoal.scenario.compose.replacement import with_replaced_containers
 from shoal.scenario.compose.replicas import expand_replica_patterns
+from shoal.scenario.files.compose_files import FILE_BYTES_MAX, has_keys_of_compose_file
 from shoal.scenario.files.examples import example_hint
 from shoal.scenario.files.load_errors import explain_validation_error
 from shoal.scenario.files.node_settings import announce_settings
@@ -55,7 +57,6 @@ from shoal.scenario.validation.programs import (
 )
 from shoal.versions.stored_formats import FIRST, MARK, USER_FILE, UnknownFormat
 
-FILE_BYTES_MAX = 1 << 20
 REASON_LENGTH_MAX = 300
 
 _PATH = re.compile(r" - at `\$([^`]*)`$")
@@ -91,11 +92,12 @@ def read_file(
     front end reads its file here, so none can start a run without that.
     """
     value, positions = parse_yaml(read_text(path), str(path))
-    if _is_compose_file(value):
+    if isinstance(value, dict) and has_keys_of_compose_file(value):
         raise ScenarioError(
             f'{path} is a Compose file: name it in a scenario, with "compose: ./{path.name}" '
             f"(docs/reference/experiments/compose-projects.md), "
-            f'or let "{suggested_command(f"try {path}")}" choose the faults'
+            f'let "{suggested_command(f"play {path}")}" search its stores, '
+            f'or let "{suggested_command(f"try {path}")}" choose the faults for its tests'
         )
     try:
         value = with_secret_values(value, path.parent, read_model)
@@ -157,6 +159,7 @@ def resolve_references(
             project = read_project_with_default_variables(scenario, read_model)
             raise_first_problem(project_problems(scenario, project, read_model), str(path), positions)
             scenario = expand_replica_patterns(scenario, replica_names(project))
+            scenario = with_replaced_containers(scenario, project)
     return with_absolute_folders(scenario, path.parent)
 
 
@@ -165,10 +168,6 @@ def raise_first_problem(candidates: Iterable[Problem], name: str, positions: Pos
     if problem := next(iter(candidates), None):
         key, reason = problem
         raise _make_error_at_position(name, _position_of_key(positions, key), reason)
-
-
-def _is_compose_file(value: Any) -> bool:
-    return isinstance(value, dict) and "services" in value and not {"title", "timeline"} & value.keys()
 
 
 def parse(text: str, name: str = "scenario") -> Scenario:

@@ -34,6 +34,17 @@ def scenario_to_yaml(scenario: Scenario, *, is_compact: bool = False) -> str:
     return f"{head}timeline:\n{''.join(steps)}" if steps else head
 
 
+def scenario_to_short_yaml(scenario: Scenario) -> str:
+    """Serialize a scenario for editing: each key takes a line, and so does each entry of `traffic`."""
+    lines = []
+    for key, value in _to_builtins(scenario).items():
+        if isinstance(value, list) and value and isinstance(value[0], dict):
+            lines += [f"{key}:", *(f"  - {_to_flow_yaml(entry)}" for entry in value)]
+        else:
+            lines.append(f"{key}: {_to_flow_yaml(value)}")
+    return "".join(f"{line}\n" for line in lines)
+
+
 def _to_flow_yaml(value: object) -> str:
     listed = yaml.dump(
         [value],

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 
 from msgspec.structs import replace
 
@@ -21,9 +21,10 @@ from shoal.scenario.results.result import WatchAnswer
 from shoal.scenario.schema.background import ScenarioWatch
 from shoal.scenario.schema.model import WaitStep
 from shoal.scenario.schema.roles import (
+    PRIMARY,
     AnyStep,
     RoleNotResolved,
-    busiest_candidates,
+    listed_candidates,
     roles_of,
     with_resolved_roles,
 )
@@ -51,6 +52,8 @@ class WatchRecorder:
         say: Callable[[str], None],
         is_away: Callable[[str], bool],
     ) -> None:
+        self.find_primary: Callable[[Sequence[str]], Awaitable[str]] = lambda _: asyncio.sleep(0, "")
+        """Returns the first of some containers or nodes that has the primary of a store, or ""."""
         self.answers: list[WatchAnswer] = []
         """An answer is recorded when it differs from the one before it in this container."""
         self.specs: dict[str, ScenarioWatch] = {}
@@ -190,9 +193,8 @@ class WatchRecorder:
         """
         holders = {}
         for role in roles_of(step):
-            if candidates := busiest_candidates(role, self.specs):
-                name = await self._senders.find_busiest(candidates)
-                holder = describe_busiest(candidates)
+            if candidates := listed_candidates(role, self.specs):
+                name, holder = await self._choose_among(role, candidates)
             else:
                 name, holder = await self.find_role_holder(role, within_s), role
             placed = self._docker.containers.get(name)
@@ -201,6 +203,12 @@ class WatchRecorder:
         return with_resolved_roles(step, holders) if holders else step, {
             role: holder[0] for role, holder in holders.items()
         }
+
+    async def _choose_among(self, role: str, candidates: Sequence[str]) -> tuple[str, str]:
+        """Return the holder of a role that lists its candidates, and the role in words."""
+        if role.startswith(f"{PRIMARY}=") and (primary := await self.find_primary(candidates)):
+            return primary, "the primary"
+        return await self._senders.find_busiest(candidates), describe_busiest(candidates)
 
     async def wait_for_role(self, step: WaitStep) -> None:
         """Wait until as many containers as a `wait` step requires have a role, such as `role=master`.

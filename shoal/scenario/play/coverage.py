@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import bisect
+import math
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import get_args
 
@@ -39,7 +41,7 @@ async def measure_coverage(run: Run, result: Result) -> Coverage | None:
     hit = tuple(run.lifecycle.tried_points.names)
     seen, may_lack_points = await _seen_points(run)
     went_on = list(_progress_without_members(run, result, effective, variant.targets))
-    kinds = _kinds_of_faults(drawn)
+    kinds, under_load = _kinds_of_faults(drawn), _faults_under_load(result, effective, variant.coordinators)
     return Coverage(
         drawn_kinds=kinds,
         never_drawn=tuple(kind for kind in KINDS if kind not in kinds),
@@ -55,8 +57,66 @@ async def measure_coverage(run: Run, result: Result) -> Coverage | None:
         untried=(
             *variant.undrawn,
             *dict.fromkeys(fault.why_not_tried for fault in drawn if fault.why_not_tried),
+            *await _unlisted_coordinators(run, result, variant),
         ),
+        failovers=_failovers_under_load(result),
+        crashes=under_load["kill"],
+        power_failures=under_load["power-failure"],
+        replacements=under_load["replace"],
+        coordinator_faults=under_load["of coordinators"],
+        confirmed=sum(workload.confirmed for workload in result.workloads),
     )
+
+
+def _faults_under_load(result: Result, faults: Sequence[Fault], coordinators: frozenset[str]) -> Counter[str]:
+    """Count by kind the faults that came after a newly confirmed write. The targets of a step count once."""
+    effects = {effect.step: effect for effect in result.faults if effect.met_working_system}
+    kinds: dict[str, str] = {}
+    for fault in faults:
+        if effect := effects.get(fault.number):
+            of_step = [
+                kind for kind in _kinds_of_step(fault.step) if kind not in ("crash-point", STRICT_DISK)
+            ]
+            is_of_coordinator = not coordinators.isdisjoint(effect.targets)
+            kinds[effect.id] = "of coordinators" if is_of_coordinator else of_step[-1]
+    return Counter(kinds.values())
+
+
+def _failovers_under_load(result: Result) -> dict[str, int]:
+    """Count for each replicated store the failovers after which a write was confirmed."""
+    counts: dict[str, int] = {}
+    for workload in result.workloads:
+        if (store := workload.store) and store.has_primary:
+            last_s = max((write.began for write in confirmed_writes(workload.operations)), default=-math.inf)
+            count = sum(failover.at <= last_s for failover in store.failovers)
+            counts[store.name] = max(count, counts.get(store.name, 0))
+    return counts
+
+
+async def _unlisted_coordinators(run: Run, result: Result, variant: ScenarioWithChangedFaults) -> list[str]:
+    """Return a sentence on the containers that deal with a replicated store, and get no faults."""
+    stores = [
+        workload.store for workload in result.workloads if workload.store and workload.store.has_primary
+    ]
+    if not (stores and variant.uses_common_recipe):
+        return []
+    facts, members = await run.automatic.read_facts(), {name for store in stores for name in store.members}
+    clients = {name for traffic in variant.traffic for name in traffic.source_containers}
+    ends = ({contact.caller, contact.callee} for contact in facts.contacts if not contact.is_sharing_only)
+    peers = {name for pair in ends if pair & members for name in pair} - members - clients
+    listed = variant.targets | variant.coordinators
+    programs = (facts.programs[name] for name in sorted(peers - listed))
+    unlisted = [
+        program.name
+        for program in programs
+        if program.is_running
+        and program.nodes.isdisjoint(listed)
+        and not program.is_listed_in(variant.may_crash)
+    ]
+    if not unlisted:
+        return []
+    advice = "if they take part in a failover, list them in the `coordinators` of `chaos`"
+    return [f"faults of the other containers that talk with the members ({', '.join(unlisted)}): {advice}"]
 
 
 async def _seen_points(run: Run) -> tuple[list[str], bool]:
@@ -93,7 +153,7 @@ def _progress_without_members(
         by_id.setdefault(fault.step.id, []).append(fault)
     for parts in by_id.values():
         away = {name for part in parts for name in run.faults.containers_taken_away(part)}
-        if not away or away == members:
+        if away.isdisjoint(members) or away == members:
             continue
         began = max(part.began for part in parts) + INJECTION_S
         ended = min(
@@ -127,6 +187,8 @@ def _kinds_of_step(step: model.AnyStep) -> Iterator[str]:
             yield "full-disk"
         case model.DiskStep():
             yield "failing-disk" if step.failing else "slow-disk"
+        case model.RestartStep(new_container=True):
+            yield "replace"
         case model.RestartStep(loses_files=True):
             yield "lose-files"
         case _:

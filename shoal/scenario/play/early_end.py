@@ -55,6 +55,7 @@ class EarlyEnd:
             await self._testbed.sleep_until(self._testbed.now() + POLL_S)
             await self.wait_for_troubled_programs()
             self._judge_histories()
+            self._judge_checkups()
 
     async def wait_for_troubled_programs(self) -> None:
         """Return once no program fails to start. If one has failed for good, this ends the run instead."""
@@ -180,6 +181,16 @@ class EarlyEnd:
             # The whole id is known only at the end, so a workload with an accepted failure ends nothing.
             accepted = {identity.split(":")[1] for identity in self._scenario.accept}
             if any(failure_id(finding).split(":")[1] not in accepted for finding in findings):
+                self.skips_the_rest = True
+                self._record_end()
+                return
+
+    def _judge_checkups(self) -> None:
+        """End the faults once a primary lacks a confirmed write. The final reads then count the losses."""
+        if self.skips_the_rest or self._scenario.accept:
+            return
+        for workload in self._run.traffic.workloads:
+            if not workload.is_stopping and workload.has_primary_missed_write() and self._may_end():
                 self.skips_the_rest = True
                 self._record_end()
                 return

@@ -83,6 +83,9 @@ class WaitStepExecutor:
             self._stuck_since = since if step.until == WRITE else None  # a system need not fail over
             async with asyncio.timeout(within_s):
                 await self._wait_for_write_since(since, away)
+                # Another shard, another store or a proxy to the old primary can confirm writes meanwhile.
+                if is_drawn_failover and await self._traffic.stores.wait_for_successors(away):
+                    await self._wait_for_write_since(self._testbed.now(), away)
         except TimeoutError:
             since = since if self._stuck_since is None else self._stuck_since
             if not self._has_recorded_write_since(since, away):
@@ -92,6 +95,11 @@ class WaitStepExecutor:
                 if is_unknown:
                     problem += ", but Shoal's read after a recovery held up a client: make `within` longer"
                 raise StepFailed(problem, FailureFacts("no write", is_unknown=is_unknown)) from None
+            if is_drawn_failover and self._traffic.stores.has_primary_among(away):
+                self._missed_failovers += 1
+                raise StepFailed(
+                    "no other member has become the primary", FailureFacts("no failover")
+                ) from None
         self._stuck_since = None
 
     def _is_in_checkup(self) -> bool:

@@ -62,6 +62,7 @@ from shoal.scenario.results.traffic_figures import traffic_results
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.distance import longest_round_trip_s
+from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.roles import RoleNotResolved
 from shoal.scenario.schema.step import with_default_id
 from shoal.scenario.schema.step_keys import node_of, source_of
@@ -106,6 +107,7 @@ class Run:
         self.traffic = BackgroundTrafficRunner(
             testbed, self.docker, self.faults, self.tasks, partial(self.log.fail_run, "traffic")
         )
+        self.watches.find_primary = self.traffic.stores.find_primary
         self.executor: StepExecutor = self._create_step_executor()
         self.lifecycle, self.lateness = self.executor.lifecycle, self.executor.lateness
         self.parties.describe_lateness = self.lateness.describe
@@ -268,6 +270,8 @@ class Run:
         with the description of the step.
         """
         step, began = with_default_id(step, number), self.testbed.now()
+        if isinstance(step, PartitionStep):
+            step = step.with_other_side(self.docker.containers)
         problem = said = skipped = ""
         facts = NO_FACTS
         self._has_recovered = self._is_finished = False

@@ -18,7 +18,7 @@ from shoal.scenario.play.exec_step import run_exec_step
 from shoal.scenario.play.local_command import LocalCommands
 from shoal.scenario.play.progress import WaitStepExecutor
 from shoal.scenario.schema import model
-from shoal.scenario.schema.fault_steps import StoreMemberLostStep
+from shoal.scenario.schema.fault_steps import PartitionStep, StoreMemberLostStep
 from shoal.scenario.schema.injections import fault_injection_requests, node_groups_of
 from shoal.scenario.schema.site_members import describe_outsiders, with_site_members
 from shoal.scenario.schema.step import FaultStep
@@ -166,6 +166,8 @@ class StepExecutor:
         return description
 
     async def _inject_fault_into_nodes(self, fault: Fault, step: FaultStep) -> str:
+        if isinstance(step, PartitionStep) and step.spared is not None and not step.to:
+            raise InvalidParameter("`except` leaves no container on the other side: name fewer")
         homes = {name: (placed.node,) for name, placed in self._docker.containers.items()}
         topology = self._testbed.topology
         aimed = with_site_members(step, topology)

@@ -25,12 +25,13 @@ from shoal.scenario.play.coverage import measure_coverage
 from shoal.scenario.play.delays import ScheduleDelayTracker, describe_blocking_step, describe_late_faults
 from shoal.scenario.play.deployment import DeploymentResult, deploy
 from shoal.scenario.play.early_end import EarlyEnd
+from shoal.scenario.play.endings import result_of_failed_set_up, result_of_survey
 from shoal.scenario.play.log import Emit, ignore_progress
 from shoal.scenario.play.progress import mark_faults_that_hit_working_system
 from shoal.scenario.play.run import Run
 from shoal.scenario.results.fault_effects import counted
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
-from shoal.scenario.results.result import INTERRUPTED, SET_UP, Result
+from shoal.scenario.results.result import INTERRUPTED, Result
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.roles import roles_of
@@ -112,10 +113,10 @@ class TimelinePlayer:
             deployment = self._deployment or await deploy(self._scenario, self._testbed, run.docker, project)
             self._testbed.start_scenario_clock()
             if deployment.problem:
-                run.stalls.check_machine_overload()
-                run.log.fail_run("step", SET_UP, deployment.problem, deployment.facts)
-            else:
-                is_whole = await self._play_until(until)
+                return await result_of_failed_set_up(run, deployment)
+            if ScenarioWithChangedFaults.from_scenario(self._scenario).surveys:
+                return await result_of_survey(run)
+            is_whole = await self._play_until(until)
         except asyncio.CancelledError:
             if self._on_interrupt is not None:
                 await run.tasks.close()
@@ -398,9 +399,9 @@ def _runs_concurrently(step: model.AnyStep) -> bool:
     """Return whether a step runs in the background, so that later steps do not wait for it."""
     if isinstance(step, model.ExecStep):
         return step.background or step.within > 0
-    return isinstance(step, model.ExpectStep) or (
-        isinstance(step, model.RestartStep) and bool(step.container)
-    )
+    if isinstance(step, model.RestartStep):  # no other step may meet a container that does not exist
+        return bool(step.container) and not step.new_container
+    return isinstance(step, model.ExpectStep)
 
 
 async def _wait_for_all_tasks(tasks: list[asyncio.Task[None]]) -> None:

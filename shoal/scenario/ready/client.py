@@ -12,7 +12,15 @@ from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.models.base import TRANSACTION, Request
 from shoal.scenario.models.table import MODELS
 from shoal.scenario.ready.connection import CallResult, ServerConnection
-from shoal.scenario.ready.session import NoEffect, NotANumber, NotPrimary, Session, Value
+from shoal.scenario.ready.session import (
+    DatabaseMissing,
+    NoEffect,
+    NotANumber,
+    NotPrimary,
+    Session,
+    StoreMissing,
+    Value,
+)
 from shoal.scenario.worlds.testbed import Testbed
 
 FOLLOWER_S = 0.5
@@ -48,7 +56,15 @@ class ReadyClient:
         """Those of the last operation, whatever its outcome was."""
         self._store, self._model = store, MODELS[store.spec.model]
         self._container, self._stop = container, stop
-        self._connection = ServerConnection(store.spec, container, store.logins[container], testbed, docker)
+        self._connection = ServerConnection(
+            store.spec_of_clients(container),
+            container,
+            store.logins[container],
+            testbed,
+            docker,
+            store.shards,
+        )
+        self._is_behind_proxy = store.is_behind_proxy(container)
         self._now, self._is_follower_until = testbed.now, -math.inf
 
     async def perform(
@@ -73,6 +89,8 @@ class ReadyClient:
 
         def work(session: Session) -> Value:
             if request.function == self._model.read:
+                if may_lag and self._is_behind_proxy:  # its only answer must not come from a stale replica
+                    session.require_primary()
                 return session.read(self._store.name, key, may_lag=may_lag)
             session.write(self._store.name, key, request)
             return None
@@ -82,6 +100,8 @@ class ReadyClient:
         if request.argument is not None:
             self._store.sent[key, request.argument[1] if request.function == "cas" else request.argument] += 1
         result = await self._connection.call(work, timeout_s)
+        if may_lag and request.function == self._model.read:
+            result = self._as_empty_if_store_is_gone(result)
         self._check_values(key, result)
         if result.is_unexpected:
             self._stop(
@@ -91,7 +111,14 @@ class ReadyClient:
             )
         if isinstance(result.error, NotPrimary):
             self._is_follower_until = self._now() + FOLLOWER_S
+            if self._is_behind_proxy:  # which may lead the next connection to the primary
+                self._connection.disconnect()
         return result
+
+    def _as_empty_if_store_is_gone(self, read: CallResult) -> CallResult:
+        if not isinstance(read.error, StoreMissing | DatabaseMissing):
+            return read
+        return CallResult(Outcome.OK, () if self._model.functions[self._model.read] == "values" else None)
 
     def _check_values(self, key: int, result: CallResult) -> None:
         """Note what nobody wrote. The history cannot show that for a call or a transaction that fails."""

@@ -56,9 +56,15 @@ class ServerConnection:
     """Connects one client on demand. A broken session is replaced, so no late reply meets a later call."""
 
     def __init__(
-        self, spec: ScenarioTraffic, container: str, login: Login, testbed: Testbed, docker: DockerClient
+        self,
+        spec: ScenarioTraffic,
+        container: str,
+        login: Login,
+        testbed: Testbed,
+        docker: DockerClient,
+        shards: tuple[str, ...] = (),
     ) -> None:
-        self._spec, self._container, self._login = spec, container, login
+        self._spec, self._container, self._login, self._shards = spec, container, login, shards
         self._testbed, self._docker = testbed, docker
         self._session_class = pkgutil.resolve_name(f"{__package__}.drivers.{SESSIONS[spec.system]}")
         self._session: Session | None = None
@@ -89,7 +95,8 @@ class ServerConnection:
         if (placed := self._docker.containers.get(self._container)) is None:
             return CallResult(Outcome.FAILED, said=f"container {self._container} does not run")
         tunnels = Tunnels(partial(self._testbed.connect_tunnel, placed.node, self._container), self._spec)
-        self._session = self._session_class(self._spec, self._login, tunnels)
+        self._session = session = self._session_class(self._spec, self._login, tunnels)
+        session.shards = self._shards
         return await self._run_in_thread(lambda session: session.connect(), timeout_s)
 
     async def _run_in_thread(self, work: Callable[[Session], object], timeout_s: float) -> CallResult:

@@ -2,24 +2,21 @@
 
 from __future__ import annotations
 
-import io
-import json
-import tarfile
+import re
 from collections.abc import Mapping, Sequence
-from functools import partial
 from typing import NamedTuple
-from urllib.parse import quote
 
 from shoal.masking.known import REFERENCE, known_secrets
 from shoal.masking.rules import Source
-from shoal.scenario.docker.client import DockerClient, error_message, ok
+from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.stores import Login
-from shoal.scenario.ready.settings import ServerSettings
+from shoal.scenario.ready.login_files import logins_in_file
+from shoal.scenario.ready.settings import ServerSettings, read_server_settings
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.worlds.failure_facts import FailureFacts
-from shoal.scenario.worlds.testbed import StepFailed
 
-_UNREADABLE = FailureFacts("credentials", is_unknown=True)
+FURTHER_PASSWORDS_MAX = 4
+_PASSWORD_VARIABLE = re.compile(r"(?i)(?:^|_)(?:PASS|PASSWORD|PASSWD)$")
+"""Matches the variables from which an entrypoint of the user's own may take the password."""
 
 
 class Account(NamedTuple):
@@ -53,6 +50,8 @@ ACCOUNTS: Mapping[str, Sequence[Account]] = {
     "mysql": _MYSQL,
     "nats": [Account("--pass", "--user"), Account("--auth")],
     "postgres": [
+        Account("PATRONI_SUPERUSER_PASSWORD", "PATRONI_SUPERUSER_USERNAME", "postgres"),
+        Account("PGPASSWORD_SUPERUSER", "PGUSER_SUPERUSER", "postgres"),
         Account("POSTGRES_PASSWORD", "POSTGRES_USER", "postgres"),
         Account("POSTGRESQL_PASSWORD", "POSTGRESQL_USERNAME", "postgres"),
         Account("POSTGRESQL_POSTGRES_PASSWORD", default_user="postgres"),
@@ -82,33 +81,55 @@ def mask_password(system: str, password: str | None) -> None:
         known_secrets.add_variables({f"{system.upper()}_CLIENT_PASSWORD": password}, Source.AMBIENT)
 
 
-async def find_logins(spec: ScenarioTraffic, container: str, docker: DockerClient) -> list[Login]:
-    """Return the credentials to try for the clients in a container, the best first. Raises StepFailed."""
-    server = spec.to if spec.to in docker.containers else container
-    inspected = await docker.send_container_request(server, "GET", "/json")
-    if not ok(inspected):
-        raise StepFailed(f"the settings of {server} cannot be read: {error_message(inspected)}", _UNREADABLE)
-    settings = ServerSettings(
-        json.loads(inspected.text)["Config"], partial(_read_file, server, docker=docker)
-    )
+async def find_logins(spec: ScenarioTraffic, server: str, docker: DockerClient) -> list[Login]:
+    """Return the credentials to try with the server in a container, the best first. Raises StepFailed."""
+    settings = await read_server_settings(server, docker)
     database = spec.database or await _first_value(settings, DATABASES.get(spec.system, ()))
-    known: list[tuple[str, str]] = []
-    others: list[tuple[str, str]] = []
+    known: dict[str, tuple[str, str]] = {}  # by the name under which reports mask the password
+    users: list[str] = []
     for account in ACCOUNTS[spec.system]:
         user = await settings.look_up(account.user) or account.default_user
         if spec.user not in (None, user):
             continue
         if spec.password is None and (found := await _password_of(account, settings)) is not None:
-            known.append((user, found))
-            docker.found_passwords[f"{server}/{account.password.lstrip('-')}"] = found
+            known[account.password.lstrip("-")] = user, found
         elif user:
-            others.append((user, spec.password or ""))
+            users.append(user)
+    without_password = [(user, spec.password or "") for user in users or [spec.user or ""]]
+    further: dict[str, tuple[str, str]] = {}
+    if spec.password is None:
+        known |= {
+            name: login
+            for name, login in (await _logins_in_files(spec.system, settings)).items()
+            if spec.user in (None, login[0])
+        }
+        further = _further_passwords(settings, without_password[0][0])
+    docker.found_passwords |= {f"{server}/{name}": found for name, (_, found) in (further | known).items()}
     mask_password(spec.system, spec.password)
     known_secrets.add_variables(docker.found_passwords, Source.AMBIENT)
-    return [
-        Login(user, password, database or (user if spec.system == "postgres" else ""))
-        for user, password in dict.fromkeys(known + others or [(spec.user or "", spec.password or "")])
-    ]
+    pairs = dict.fromkeys([*known.values(), *without_password, *further.values()])
+    if database or spec.system != "postgres":
+        return [Login(user, password, database) for user, password in pairs]
+    # The official image creates a database with the user's name. Patroni does not.
+    return [Login(user, password, name) for user, password in pairs for name in (user, "postgres")]
+
+
+async def _logins_in_files(system: str, settings: ServerSettings) -> dict[str, tuple[str, str]]:
+    texts = [*await settings.read_files(), await settings.look_up("PATRONI_CONFIGURATION")]
+    logins = [login for text in texts for login in logins_in_file(system, text)]
+    return {
+        # NATS reads $NAME from its environment.
+        f"password-{number}": (
+            user,
+            settings.variables.get(password[1:], password) if password[:1] == "$" else password,
+        )
+        for number, (user, password) in enumerate(logins[:FURTHER_PASSWORDS_MAX], start=1)
+    }
+
+
+def _further_passwords(settings: ServerSettings, user: str) -> dict[str, tuple[str, str]]:
+    names = [name for name, value in settings.variables.items() if value and _PASSWORD_VARIABLE.search(name)]
+    return {name: (user, settings.variables[name]) for name in names[:FURTHER_PASSWORDS_MAX]}
 
 
 async def _password_of(account: Account, settings: ServerSettings) -> str | None:
@@ -121,13 +142,3 @@ async def _password_of(account: Account, settings: ServerSettings) -> str | None
 
 async def _first_value(settings: ServerSettings, names: Sequence[str]) -> str:
     return next(filter(None, [await settings.look_up(name) for name in names]), "")
-
-
-async def _read_file(container: str, path: str, docker: DockerClient) -> str:
-    """Return the text of a file that a setting such as POSTGRES_PASSWORD_FILE names, or ""."""
-    archive = await docker.send_container_request(container, "GET", f"/archive?path={quote(path)}")
-    if ok(archive):
-        with tarfile.open(fileobj=io.BytesIO(archive.text.encode())) as packed:
-            if (member := packed.next()) and member.isfile() and (file := packed.extractfile(member)):
-                return file.read().decode(errors="replace").rstrip("\n")
-    return ""

@@ -14,7 +14,7 @@ import threading
 from abc import ABC, abstractmethod
 from base64 import b64decode
 from collections.abc import Callable, Sequence
-from typing import Any, ClassVar, TypeAlias
+from typing import Any, ClassVar, NamedTuple, TypeAlias
 
 from shoal.judge.values import short_repr
 from shoal.scenario.docker.stores import Login
@@ -40,6 +40,10 @@ class NotPrimary(NoEffect):
         super().__init__("this server is not the primary")
 
 
+class StoreMissing(NoEffect):
+    """The server has no such table, stream or znode. So it has none of the store's values."""
+
+
 class Unconfirmed(Exception):
     """The operation may or may not take effect. The session stays usable."""
 
@@ -58,12 +62,24 @@ class LoginUnusable(Exception):
     """The server answers, but does not serve this login. Its database may not exist yet, for example."""
 
 
+class DatabaseMissing(LoginUnusable):
+    """The server has no such database, and so none of the store's values."""
+
+
 class AccessDenied(LoginUnusable):
     """The server has rejected the credentials."""
 
 
 class RoleHidden(AccessDenied):
     """The user may not ask whether the server is a follower."""
+
+
+class MemberState(NamedTuple):
+    """What a server says about its own part in a store."""
+
+    leads: tuple[str, ...] = ()
+    """The shards whose primary it is. The only shard of a store is called ""."""
+    holds_data: bool = False
 
 
 class _Tunnel(socket.socket):
@@ -136,6 +152,8 @@ class Session(ABC):
         """Frees the driver's resources, after the connections were cut."""
         self.numbers_read: list[int] = []
         """The values in the replies of the current call, even if it goes on to fail."""
+        self.shards: tuple[str, ...] = ()
+        """The tags with which the client spreads its keys over the shards. ``create_store`` chooses them."""
 
     @abstractmethod
     def connect(self) -> None:
@@ -151,11 +169,35 @@ class Session(ABC):
 
     @abstractmethod
     def read(self, store: str, key: int, *, may_lag: bool) -> Value:
-        """Do the model's read. With ``may_lag``, a follower that would refuse it answers from its copy."""
+        """Do the model's read. Raises StoreMissing.
+
+        ``may_lag`` marks a read outside the run's time, such as a final read. A follower then answers from
+        its copy, and each value is fetched, even if an index lists them all.
+        """
 
     @abstractmethod
     def write(self, store: str, key: int, request: Request) -> None:
         """Do one of the model's other functions."""
+
+    @abstractmethod
+    def leads_store(self, store: str) -> bool:
+        """Return whether this very server takes itself for the primary or the leader of a store."""
+
+    def read_member_state(self, store: str, *, asks_for_data: bool) -> MemberState:
+        """Return the server's part in a store. Whether it holds data is asked only with ``asks_for_data``."""
+        return MemberState(("",) if self.leads_store(store) else (), asks_for_data and self.has_store(store))
+
+    def require_store(self, store: str) -> None:
+        """Raise NoEffect unless the server has a store that was created a moment ago."""
+        if not self.has_store(store):
+            raise NoEffect(f"{store} was created, but has not arrived here: do the servers form one cluster?")
+
+    def require_primary(self) -> None:  # noqa: B027 - the followers of most systems forward requests
+        """Raise NotPrimary on a follower that answers from its own copy."""
+
+    def read_settings(self) -> dict[str, str]:
+        """Return the settings that decide whether a confirmed write can be lost, if the protocol has them."""
+        return {}
 
     def parse_number(self, stored: object) -> int:
         """Return the number in a stored text or bytes, and add it to ``numbers_read``. Raises NotANumber.

@@ -1,12 +1,29 @@
-"""Reads the variables and options of a server's container, as its shell would expand them."""
+"""Reads the variables, options and configuration files of a server's container and its processes."""
 
 from __future__ import annotations
 
+import io
 import itertools
+import json
+import posixpath
 import re
+import tarfile
+import urllib.parse
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from functools import partial
 from shlex import quote
+from typing import Any
 
+from shoal.node.model.processes import ProcessDetails
+from shoal.scenario.docker.client import DockerClient, error_message, ok
+from shoal.scenario.docker.processes import read_processes
+from shoal.scenario.worlds.failure_facts import FailureFacts
+from shoal.scenario.worlds.testbed import StepFailed
+
+FILES_MAX = 8
+"""How many configuration files of a container are read."""
+_CONFIGURATION_FILE = re.compile(r"[^\s'\"=<>]+\.(?:acl|cfg|cnf|conf|ya?ml)\b")
+_UNREADABLE = FailureFacts("credentials", is_unknown=True)
 _EXPANSION = r"\$\([^)]*\)|`[^`]*`|\$\{[^}]*\}|\$\w+"
 _QUOTED = rf"""'[^']*'|"(?:{_EXPANSION}|\\.|[^"\\])*+\""""
 _COMMENT_OR_WORD = re.compile(rf"#.*|((?:{_QUOTED}|{_EXPANSION}|\\.|[^\s;&|])+)")
@@ -21,21 +38,71 @@ class _NeedsShell(Exception):
     """Only running the container's script would tell the value."""
 
 
+async def read_server_settings(container: str, docker: DockerClient) -> ServerSettings:
+    """Return the settings of a container, with those of the processes that run in it. Raises StepFailed."""
+    inspected = await docker.send_container_request(container, "GET", "/json")
+    if not ok(inspected):
+        problem = f"the settings of {container} cannot be read: {error_message(inspected)}"
+        raise StepFailed(problem, _UNREADABLE)
+    processes = (await read_processes(docker, container)).processes
+    return ServerSettings(
+        json.loads(inspected.text)["Config"], partial(_read_file, container, docker), processes
+    )
+
+
+async def _read_file(container: str, docker: DockerClient, path: str) -> str:
+    """Return the text of a file that a setting such as POSTGRES_PASSWORD_FILE names, or ""."""
+    query = f"/archive?path={urllib.parse.quote(path)}"
+    if not ok(archive := await docker.send_container_request(container, "GET", query)):
+        return ""
+    with tarfile.open(fileobj=io.BytesIO(archive.text.encode())) as packed:
+        if (member := packed.next()) and member.isfile() and (file := packed.extractfile(member)):
+            return file.read().decode(errors="replace").rstrip("\n")
+    return ""
+
+
 class ServerSettings:
-    """The `Config` of a container. ``read_file`` returns the text of one of its files, or ""."""
+    """The `Config` of a container, as its shell would expand it, and what its entrypoint has made of that.
+
+    ``read_file`` returns the text of one of its files, or "".
+    """
 
     def __init__(
-        self, config: Mapping[str, Sequence[str] | None], read_file: Callable[[str], Awaitable[str]]
+        self,
+        config: Mapping[str, Any],
+        read_file: Callable[[str], Awaitable[str]],
+        processes: Sequence[ProcessDetails] = (),
     ) -> None:
         self._read_file = read_file
-        self._values = dict(entry.partition("=")[::2] for entry in config.get("Env") or ())
+        variables = [
+            *(entry for process in processes for entry in process.environment),
+            *(config.get("Env") or ()),
+        ]
+        self._values: dict[str, str] = dict(entry.partition("=")[::2] for entry in variables)
         self._unexpanded: dict[str, str] = {}
-        words = _shell_words([*(config.get("Entrypoint") or ()), *(config.get("Cmd") or ())])
+        command = [*(config.get("Entrypoint") or ()), *(config.get("Cmd") or ())]
+        self._commands = [(process.folder, process.command) for process in processes]
+        self._commands.append((config.get("WorkingDir") or "/", tuple(command)))
+        words = [word for _, command in self._commands for word in (*_shell_words(command), "")]
         for word, following in itertools.pairwise([*words, ""]):
             if option := _OPTION.fullmatch(word):
                 self._unexpanded[f"--{option['name']}"] = option["value"] or following
             elif assignment := re.fullmatch(r"(\w+)=(.*)", word):
                 self._unexpanded[assignment[1]] = assignment[2]
+
+    @property
+    def variables(self) -> Mapping[str, str]:
+        """The environment variables."""
+        return self._values
+
+    async def read_files(self) -> list[str]:
+        """Return the texts of the configuration files that the commands name."""
+        paths = dict.fromkeys(
+            posixpath.join(folder, path)
+            for folder, command in self._commands
+            for path in _CONFIGURATION_FILE.findall(" ".join(command))
+        )
+        return [await self._read_file(path) for path in list(paths)[:FILES_MAX]]
 
     async def look_up(self, name: str) -> str:
         """Return the value of a variable or an `--option`; "" if it is not set, or cannot be known."""

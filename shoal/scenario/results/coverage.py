@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import msgspec
 
 from shoal.judge.values import counted
+from shoal.scenario.results.stores import join_names
 
 POINTS_MAX = 10_000
 """How many crash points a search tells apart."""
@@ -31,7 +32,16 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
     went_on: int = 0
     """During how many of those the other members confirmed a new write."""
     untried: tuple[str, ...] = ()
-    """Sentences on the faults that a `data` key calls for, and that could not happen."""
+    """Sentences on the faults that a `data` key or the store calls for, and that could not happen."""
+    failovers: dict[str, int] = {}
+    """For each replicated store: how often its primary changed, and the new primary then confirmed writes."""
+    crashes: int = 0
+    """How many kills came after a newly confirmed write. The next three count likewise."""
+    power_failures: int = 0
+    replacements: int = 0
+    coordinator_faults: int = 0
+    confirmed: int = 0
+    """The number of confirmed writes."""
 
     def __add__(self, other: Coverage) -> Coverage:
         seen, hit = _union(self.seen_points, other.seen_points), {*self.hit_points, *other.hit_points}
@@ -46,6 +56,33 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
             absences=self.absences + other.absences,
             went_on=self.went_on + other.went_on,
             untried=_union(self.untried, other.untried),
+            failovers={
+                store: self.failovers.get(store, 0) + other.failovers.get(store, 0)
+                for store in self.failovers | other.failovers
+            },
+            crashes=self.crashes + other.crashes,
+            power_failures=self.power_failures + other.power_failures,
+            replacements=self.replacements + other.replacements,
+            coordinator_faults=self.coordinator_faults + other.coordinator_faults,
+            confirmed=self.confirmed + other.confirmed,
+        )
+
+    def describe_faults_under_load(self) -> str:
+        """Count the failovers, crashes and power failures that happened while writes were confirmed."""
+        parts = [counted(sum(self.failovers.values()), "failover")] if self.failovers else []
+        parts.append(f"{self.crashes:,} crash{'' if self.crashes == 1 else 'es'}")
+        parts.append(counted(self.power_failures, "power failure"))
+        if self.replacements:
+            parts.append(f"{counted(self.replacements, 'replacement')} of containers")
+        if self.coordinator_faults:
+            parts.append(f"{counted(self.coordinator_faults, 'fault')} of coordinators")
+        return join_names(parts)
+
+    def describe_missing_failovers(self) -> str:
+        """Say which replicated stores have never failed over; "" if all have."""
+        stores = [store for store, count in self.failovers.items() if not count]
+        return (
+            f"the primary of {join_names(stores)} never changed, so no failover was tested" if stores else ""
         )
 
     def untried_lines(self) -> list[str]:

@@ -65,6 +65,10 @@ class FaultEffect(msgspec.Struct, frozen=True, kw_only=True):
     """For a kill: the crash point at which it came."""
     undone: str = ""
     """For a power failure: a sentence on the calls that it undid."""
+    targets: tuple[str, ...] = ()
+    """The containers or hosts that it has taken away."""
+    happened: str = ""
+    """What has happened to ``targets``, as in "cut off"."""
     dropped_before: int = 0
     """How many faults before this one are not listed, because the run had too many."""
 

@@ -27,16 +27,23 @@ _VARYING = re.compile(r"""(HTTP/\d\.\d" \d{3})|\b[0-9a-f]{8,}(?:-[0-9a-f]+)*\b|\
 
 def finding_with_recent_output(failure: Finding, lines: Sequence[Line]) -> Finding:
     """Return a copy of a finding with the last lines that each container printed before its harm showed."""
-    last: dict[str, list[Line]] = {}
+    earlier = [
+        line for line in lines if line.at <= failure.harm_seen_at + 0.001
+    ]  # times of lines are rounded
+    return replace(failure, printed=last_lines_of_each(earlier, KEPT_MAX))
+
+
+def last_lines_of_each(lines: Sequence[Line], count: int) -> tuple[Line, ...]:
+    """Return the last ``count`` lines of each container, in the order of their times."""
+    by_container: dict[str, list[Line]] = {}
     for line in sorted(lines, key=lambda line: line.at):
-        if line.at <= failure.harm_seen_at + 0.001:  # times of lines are rounded
-            last.setdefault(line.who, []).append(line)
+        by_container.setdefault(line.who, []).append(line)
     kept = [
         msgspec.structs.replace(line, what=line.what[:LENGTH_MAX])
-        for lines in last.values()
-        for line in lines[-KEPT_MAX:]
+        for own in by_container.values()
+        for line in own[-count:]
     ]
-    return replace(failure, printed=tuple(sorted(kept, key=lambda line: line.at)))
+    return tuple(sorted(kept, key=lambda line: line.at))
 
 
 def unusual_output_after_faults(

@@ -16,6 +16,7 @@ from shoal.scenario.results.failure_ids import failure_id
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.guest_run import GuestRun
 from shoal.scenario.results.outcomes import CheckOutcome, merge_outcomes, verdict_of
+from shoal.scenario.results.survey import Survey
 from shoal.scenario.results.traffic_figures import Sample as Sample
 from shoal.scenario.results.traffic_figures import TrafficResult
 from shoal.scenario.results.workload_result import WorkloadResult
@@ -228,6 +229,10 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     accepted: tuple[AcceptedFailure, ...] = ()
     """The accepted failures, with those of the seed's earlier runs."""
     detour: Detour | None = None
+    has_failed_set_up: bool = False
+    """Whether the system did not start, so that no fault was played. ``printed`` then has the logs."""
+    survey: Survey | None = None
+    """The stores that a run has found, if that was its only purpose."""
 
     def with_outcomes(self, outcomes: Iterable[CheckOutcome]) -> Result:
         """Return the result with these outcomes in place of its own, and with the verdict that follows."""

@@ -12,6 +12,7 @@ from shoal.judge import Finding, Isolation, Operation, Outcome, Verdict
 from shoal.judge.by_model.databases import level_forbids_anomaly
 from shoal.judge.history import Phase
 from shoal.judge.isolation.anomalies import Anomaly, describe_client_and_time, describe_transaction_steps
+from shoal.scenario.results.stores import StoreResult
 
 Kind: TypeAlias = Literal["write", "read"]
 KINDS: tuple[Kind, ...] = ("write", "read")
@@ -188,6 +189,8 @@ class WorkloadResult(msgspec.Struct, frozen=True, kw_only=True):
     allows: tuple[str, ...] = ()
     """The strongest levels of isolation that the transactions have."""
     basis: WorkloadVerdictInputs | None = None
+    store: StoreResult | None = None
+    """The servers behind a ready client."""
 
     def __repr__(self) -> str:
         return f"<{self.name}, {self.verdict.word}: {self.sentence}>"

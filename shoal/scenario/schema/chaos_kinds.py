@@ -12,11 +12,11 @@ from shoal.scenario.schema.values import Seconds, Struct
 ChaosKind: TypeAlias = Literal[
     "partition", "one-way", "kill", "restart", "lose-files", "pause", "delay", "loss", "reorder", "duplicate",
     "clock-skew", "slow-disk", "full-disk", "ring", "bridge", "command", "auto", "failing-disk",
-    "power-failure", "crash-point",
+    "power-failure", "crash-point", "replace",
 ]  # fmt: skip
 RecipeKind: TypeAlias = Literal[
     "kill", "power-failure", "crash-point", "restart", "pause", "partition", "one-way", "bridge", "delay",
-    "loss", "slow-disk", "command", "full-disk", "failing-disk",
+    "loss", "slow-disk", "command", "full-disk", "failing-disk", "replace",
 ]  # fmt: skip
 DiskErrorKind: TypeAlias = Literal["full-disk", "failing-disk"]
 DRAWN_ID_PREFIX = "chaos-"
@@ -33,12 +33,18 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     """The target hosts. Give either these or `containers`."""
     containers: tuple[str, ...] = ()
     """The target containers."""
+    coordinators: tuple[str, ...] = ()
+    """Containers that hold no data, but take part in a failover, such as Sentinels, arbiters and proxies. The
+    common recipe kills, pauses, restarts and cuts them off too, and cuts the primary off from them."""
+    replaced: tuple[str, ...] | None = msgspec.field(name="replace", default=None)
+    """The targets that the common recipe replaces by new containers. The default is each Compose service with
+    a named volume, or with a bind mount as its data folder."""
     kinds: tuple[ChaosKind, ...] = msgspec.field(name="do", default=("auto",))
     """The kinds of fault to choose from. The default, `auto`, is the common recipe. Most kinds are the steps
     of the same name. `partition` cuts some targets off, `one-way` drops only what they send, and `ring` and
     `bridge` are shapes of a partition. A killed target starts again later. `power-failure` and `crash-point`
-    are kills with `power` or a random `point`, `lose-files` is a restart with `loses_files`, and the `-disk`
-    kinds are forms of the `disk` step."""
+    are kills with `power` or a random `point`, `lose-files` and `replace` are restarts with `loses_files` or
+    `new_container`, and the `-disk` kinds are forms of the `disk` step."""
     without: tuple[RecipeKind, ...] = ()
     """The kinds of fault to leave out of the common recipe."""
     also: tuple[DiskErrorKind, ...] = msgspec.field(name="with", default=())

@@ -7,8 +7,10 @@ import shlex
 from msgspec.structs import replace
 
 from shoal.node.chaos.durations import span
+from shoal.node.chaos.faults import Direction
 from shoal.scenario.schema import model
 from shoal.scenario.schema import swarm_steps as swarm
+from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.fault_text import describe_scope
 from shoal.scenario.schema.step import FaultStep, Step
 
@@ -44,6 +46,8 @@ def describe_step(step: Step) -> str:
             return f"{step.target_name} is started"
         case model.PauseStep():
             return f"{step.target_name} freezes for {span(step.lasts)}"
+        case model.RestartStep(new_container=True):
+            return f"{step.target_name} is replaced by a new container"
         case model.RestartStep():
             return f"{step.target_name} is restarted{' without its files' if step.loses_files else ''}"
         case model.DiskStep():
@@ -83,6 +87,26 @@ def describe_step(step: Step) -> str:
             where = "on this machine:" if step.local else f"docker exec {step.container}"
             return f"{where} {shlex.join(step.command)}{within}{background}"
     raise AssertionError(f"{type(step).__name__} has no description")
+
+
+def describe_absence(step: Step) -> tuple[tuple[str, ...], str]:
+    """Return whom a fault takes away, and what happens to them, as in "cut off"; nothing for other steps."""
+    match step:
+        case model.KillStep():
+            return (step.target_name,), "without power" if step.node or step.power else "killed"
+        case model.PauseStep():
+            return (step.target_name,), "frozen"
+        case model.RestartStep(new_container=True):
+            return (step.target_name,), "replaced, as by `docker compose down` and `up`"
+        case model.RestartStep():
+            return (step.target_name,), "restarted without files" if step.loses_files else "restarted"
+        case PartitionStep() if not (step.shape or step.flap or step.protocols or step.ports):
+            is_one_way = step.one_way or step.direction is not Direction.BOTH
+            others = step.to if step.spared is None else ()
+            cut = "cut off" + (f" from {', '.join(others or step.peers)}" if others or step.peers else "")
+            names = step.groups[0] if step.groups else step.containers or step.on
+            return names, f"{cut} in one direction" if is_one_way else cut
+    return (), ""
 
 
 def _describe_kill(step: model.KillStep) -> str:

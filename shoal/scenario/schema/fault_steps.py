@@ -11,7 +11,10 @@ chaos.proto.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Annotated, Literal, TypeAlias
+
+import msgspec
 
 from shoal.node.chaos.durations import span
 from shoal.node.chaos.impairments.agent import ClockSkew, StalledWatch
@@ -47,6 +50,15 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
     shape: Literal["ring", "bridge"] | None = None
     """Makes the sides overlap. In a `ring`, each host of `on` reaches just enough neighbours for a majority.
     A `bridge` splits `on` or `containers` in half, and only the middle member reaches both halves."""
+    spared: tuple[str, ...] | None = msgspec.field(name="except", default=None)
+    """Cuts `containers`, as one side, off from all other containers except these."""
+
+    def with_other_side(self, containers: Iterable[str]) -> PartitionStep:
+        """Return the step with the `to` that follows from its `except`, among all ``containers``."""
+        if self.spared is None or self.to:
+            return self
+        others = tuple(name for name in containers if name not in (*self.containers, *self.spared))
+        return msgspec.structs.replace(self, to=others)
 
     def to_impairment(self) -> Partition:
         return Partition(self.mode, self.flows, self.flap)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from shoal.node.chaos.faults import Direction, Scope
 from shoal.node.chaos.kinds import BETWEEN_NODES, Plane
 from shoal.node.chaos.table import ActiveFault
-from shoal.scenario.schema.fault_steps import BackendsKeptStep, FlowsKeptStep
+from shoal.scenario.schema.fault_steps import BackendsKeptStep, FlowsKeptStep, PartitionStep
 from shoal.scenario.schema.step import FaultStep
 
 _WITH_PEERS = {Direction.BOTH: " to and from ", Direction.OUTGOING: " to ", Direction.INCOMING: " from "}
@@ -81,6 +81,8 @@ def _describe_packet_filter(scope: Scope | FaultStep) -> str:
     at = f" at {','.join(scope.containers)}" if scope.containers else ""
     if scope.to:
         at = _BETWEEN[scope.direction].format(",".join(scope.containers) or "containers", ",".join(scope.to))
+    elif isinstance(scope, PartitionStep) and scope.spared:
+        at += f", except for {','.join(scope.spared)}"
     numbers = f"port {','.join(map(str, scope.ports))}" if scope.ports else ""
     only = " ".join(part for part in (",".join(scope.protocols), numbers) if part)
     return at + (f", only {only}" if only else "")

@@ -41,6 +41,8 @@ DURATION_S_MAX = 86_400.0
 Allowance: TypeAlias = bool | tuple[str, ...]
 """True for all containers, false for none, or the names of containers and services."""
 WRITE, FAILOVER = "write", "failover"
+HELPER = "client"
+"""The container that Shoal adds to a Compose project."""
 ALLOWANCES = ("may_crash", "may_exit", "may_panic", "may_stay_down")
 
 
@@ -101,6 +103,9 @@ class RestartStep(LifecycleStep, tag="restart", frozen=True, kw_only=True):
 
     loses_files: bool = False
     """Replaces the container, so that the files that it wrote are lost."""
+    new_container: bool = False
+    """Replaces the container as `docker compose down` and `up` do, so that only its named volumes and bind
+    mounts keep their files."""
 
 
 class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
@@ -176,6 +181,11 @@ def is_fault(step: Step) -> bool:
     )
 
 
+def is_replacement(step: Step) -> bool:
+    """Return whether a step replaces a container as `docker compose down` and `up` do."""
+    return isinstance(step, RestartStep) and step.new_container
+
+
 def is_disruptive_step(step: Step) -> bool:
     """Return whether a step is a fault, or stops, removes or disconnects a container."""
     return is_fault(step) or isinstance(step, StopStep | RemoveStep | DisconnectStep)
@@ -233,7 +243,7 @@ class RemoveStep(Step, tag="remove", frozen=True, kw_only=True):
 
 
 class StopStep(Step, tag="stop", frozen=True, kw_only=True):
-    """Stops a `container`, as `docker stop` does."""
+    """Stops a `container`, as `docker stop` does: with its stop signal, and a kill after its grace period."""
 
     container: str
     """The container to stop."""

@@ -18,6 +18,8 @@ from shoal.scenario.schema.step_keys import container_fields_of, node_fields_of
 
 BUSIEST = "busiest"
 """`busiest=a,b,c` needs no watch: it is the one of these that sends the most packets."""
+PRIMARY = "primary"
+"""`primary=a,b,c` is the first of these that a ready client knows as a primary, or else the busiest."""
 AnyStep = TypeVar("AnyStep", bound=Step)
 
 
@@ -31,10 +33,10 @@ def is_role(name: str) -> bool:
     return bool(is_split) and "/" not in watch and "?" not in watch
 
 
-def busiest_candidates(role: str, watches: Collection[str]) -> list[str]:
+def listed_candidates(role: str, watches: Collection[str]) -> list[str]:
     """Return the names in a role such as `busiest=a,b,c`; none for the role of a watch."""
     watch, _, value = role.partition("=")
-    return value.split(",") if watch == BUSIEST and watch not in watches else []
+    return value.split(",") if watch in (BUSIEST, PRIMARY) and watch not in watches else []
 
 
 def _flatten_names(value: object) -> Iterator[str]:
@@ -95,7 +97,7 @@ def step_role_problems(step: Step, watches: Mapping[str, ScenarioWatch]) -> Iter
         yield "what is down has no role: give the kill a time in for, or write the name"
     if not isinstance(step, model.WaitStep):
         for role in roles:
-            if not busiest_candidates(role, watches):
+            if not listed_candidates(role, watches):
                 yield from role_problems(role, watches)
     elif step.until in (model.WRITE, model.FAILOVER):
         if step.containers or step.count is not None:

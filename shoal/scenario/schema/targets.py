@@ -68,10 +68,14 @@ def with_one_target_per_step(scenario: model.Scenario, seed: int) -> model.Scena
 
 
 def are_simultaneous(step: model.AnyStep, other: model.AnyStep) -> bool:
-    """Return whether two steps are both kills or both pauses, with the same time and kind of target."""
+    """Return whether two steps are both kills, pauses or replacements, with one time and kind of target."""
     return (
-        isinstance(step, model.KillStep | model.PauseStep)
+        isinstance(step, model.LifecycleStep)
         and isinstance(other, type(step))
+        and (
+            isinstance(step, model.KillStep | model.PauseStep)
+            or all(map(model.is_replacement, (step, other)))
+        )
         and (step.at, bool(step.node)) == (other.at, bool(other.node))
         and step.target_name != other.target_name
     )

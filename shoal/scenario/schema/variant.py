@@ -50,6 +50,7 @@ class ScenarioWithChangedFaults(Scenario, frozen=True, kw_only=True):
     """The `until` of each random step, by the step's id. It is infinite for the common recipe."""
     targets: frozenset[str] = frozenset()
     """The nodes and containers that `chaos` names."""
+    coordinators: frozenset[str] = frozenset()
     choices: tuple[str, ...] = ()
     """Sentences on what else the seed has chosen, for the summary."""
     undrawn: tuple[str, ...] = ()
@@ -60,6 +61,8 @@ class ScenarioWithChangedFaults(Scenario, frozen=True, kw_only=True):
     cut_short: tuple[str, ...] = ()
     """The ids of the faults that a fork heals early."""
     selection: FaultSelection = FaultSelection()
+    surveys: bool = False
+    """Whether the run only finds out which stores the deployment has, in place of playing a timeline."""
 
     @property
     def uses_common_recipe(self) -> bool:
@@ -72,6 +75,6 @@ class ScenarioWithChangedFaults(Scenario, frozen=True, kw_only=True):
         return cls(**asdict(scenario))
 
 
-def with_selected_faults(scenario: Scenario, selection: FaultSelection) -> Scenario:
+def with_selected_faults(scenario: Scenario, selection: FaultSelection, *, surveys: bool = False) -> Scenario:
     """Return the scenario, of whose faults only the selected ones will happen."""
-    return replace(ScenarioWithChangedFaults.from_scenario(scenario), selection=selection)
+    return replace(ScenarioWithChangedFaults.from_scenario(scenario), selection=selection, surveys=surveys)

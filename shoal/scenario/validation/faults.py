@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import ScenarioChaos
+from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.scenario.schema.roles import is_role
 from shoal.scenario.schema.targets import has_several_targets, target_problems
 from shoal.scenario.validation.limits import Key, Problem
@@ -24,6 +25,23 @@ def step_problems(step: model.AnyStep, key: Key = ()) -> Iterator[Problem]:
             yield key, "the seed would pick others than those that are down: give the kill a time in for"
         if step.nodes and isinstance(step, model.RestartStep) and step.loses_files:
             yield (*key, "loses_files"), "only a container can lose its files: write containers, not nodes"
+    if isinstance(step, model.RestartStep) and step.new_container:
+        if step.node or step.nodes:
+            yield (*key, "new_container"), "only a container can be replaced: write container, not node"
+        if step.loses_files:
+            yield (
+                (*key, "new_container"),
+                "write either new_container, which keeps named volumes, or loses_files",
+            )
+    if (
+        isinstance(step, PartitionStep)
+        and step.spared is not None
+        and (step.to or step.shape or not step.containers)
+    ):
+        yield (
+            (*key, "except"),
+            "it cuts `containers` off from all others: write those, and no `to` or `shape`",
+        )
     if isinstance(step, model.DamageStep):
         if (step.flip > 0) == (step.truncate > 0) or not 0 <= step.flip <= FLIPS_MAX or step.truncate < 0:
             yield key, f"write either flip, with 1 to {FLIPS_MAX:,} bits, or truncate, with a number of bytes"
@@ -93,6 +111,16 @@ def _chaos_disk_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Ke
         yield (*key, "do"), "only a container has crash points: write containers for crash-point"
 
 
+def _chaos_list_problems(chaos: ScenarioChaos, key: Key) -> Iterator[Problem]:
+    for name, names in (("coordinators", chaos.coordinators), ("replace", chaos.replaced)):
+        if names and not (chaos.containers and chaos.uses_common_recipe):
+            yield (*key, name), "it belongs to the common recipe on containers: leave out do and nodes"
+    if both := [name for name in chaos.coordinators if name in chaos.containers]:
+        yield (*key, "coordinators"), f"{both[0]} is in containers, too: name it only once"
+    if others := [name for name in chaos.replaced or () if name not in chaos.containers]:
+        yield (*key, "replace"), f"{others[0]} is no target: add it to containers"
+
+
 def chaos_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Key) -> Iterator[Problem]:
     """Yield (path, message) for each error of an entry of `chaos`."""
     targets, kinds = (*chaos.nodes, *chaos.containers), {*chaos.kinds}
@@ -111,12 +139,24 @@ def chaos_problems(chaos: ScenarioChaos, scenario: model.Scenario, key: Key) -> 
         yield (*key, "do"), "a cut needs two sides: name a second host or container"
     if chaos.nodes and "lose-files" in kinds:
         yield (*key, "do"), "only a container can lose its files: write containers for lose-files"
+    if chaos.nodes and "replace" in kinds:
+        yield (*key, "do"), "only a container can be replaced: write containers for replace"
+    yield from _chaos_list_problems(chaos, key)
     for shape, least in LEAST_MEMBERS.items():
         if shape in kinds and (len({*targets}) < max(least, len(targets)) or any(map(is_role, targets))):
             yield (*key, "do"), f"a {shape} needs at least {least} members, each named once, and no role"
     if "ring" in kinds and chaos.containers:
         yield (*key, "do"), "a ring consists of hosts: give each container a host, and write those in nodes"
-    takes_several = kinds & {"kill", "pause", "restart", "lose-files", "auto", "power-failure", "crash-point"}
+    takes_several = kinds & {
+        "kill",
+        "pause",
+        "restart",
+        "lose-files",
+        "replace",
+        "auto",
+        "power-failure",
+        "crash-point",
+    }
     if chaos.pick == () or (chaos.pick not in (None, ("one",)) and not takes_several):
         yield (*key, "pick"), "it says how many targets a kill, pause or restart hits, as in [one, majority]"
     is_half_given = ("command" in kinds) != bool(chaos.command) and not chaos.uses_common_recipe

@@ -9,14 +9,14 @@ from typing import TypeAlias
 from shoal.node.errors import NodeError
 from shoal.scenario.results import failure_ids
 from shoal.scenario.schema import model
-from shoal.scenario.schema.chaos_kinds import ScenarioChaos
+from shoal.scenario.schema.chaos_kinds import DRAWN_ID_PREFIX, ScenarioChaos
 from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep, StoreMemberLostStep
 from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import planned_end_of
 from shoal.scenario.schema.programs import container_specs_for_targets, is_python, node_names
-from shoal.scenario.schema.roles import busiest_candidates, is_role, roles_of
+from shoal.scenario.schema.roles import is_role, listed_candidates, roles_of
 from shoal.scenario.schema.rules import rule_problems
 from shoal.scenario.schema.services import ScenarioService
 from shoal.scenario.schema.site_members import site_names, with_site_members
@@ -188,6 +188,9 @@ class _UndefinedNameChecker:
     def _check_chaos(self, key: Key, chaos: ScenarioChaos) -> Iterator[Problem]:
         yield from self._check_names((*key, "nodes"), chaos.nodes, self._nodes, "host")
         yield from self._check_names((*key, "containers"), chaos.containers, self._containers, "container")
+        yield from self._check_names(
+            (*key, "coordinators"), chaos.coordinators, self._containers, "container"
+        )
         if chaos.runs_in:
             yield from self._check_name((*key, "runs_in"), chaos.runs_in, self._containers, "container")
         yield from chaos_problems(chaos, self._scenario, key)
@@ -198,6 +201,12 @@ class _UndefinedNameChecker:
                 yield key, "a partition has either groups, or on and peers"
             if step.one_way and len(step.groups) < 2:
                 yield (*key, "one_way"), "a one-way partition needs two groups"
+            if not step.id.startswith(
+                DRAWN_ID_PREFIX
+            ):  # `chaos` takes these names from `to`, which can be aliases
+                yield from self._check_names(
+                    (*key, "except"), step.spared or (), self._containers, "container"
+                )
         if isinstance(step, ClockSkewStep) and step.rate == 1 and not step.offset:
             yield key, "it does nothing: add rate or offset"
         if isinstance(step, StoreMemberLostStep):
@@ -213,7 +222,7 @@ class _UndefinedNameChecker:
 
     def _check_name(self, key: Key, name: str, known: Collection[str], what: str) -> Iterator[Problem]:
         if is_role(name):
-            for candidate in busiest_candidates(name, self._scenario.watch):
+            for candidate in listed_candidates(name, self._scenario.watch):
                 if candidate not in known:
                     yield key, f'there is no {what} "{candidate}" in this scenario'
         may_be_role = key[0] in ("timeline", "chaos") and what in ("container", "host")

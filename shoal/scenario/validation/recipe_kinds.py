@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from shoal.scenario.schema.chaos_kinds import RecipeKind, ScenarioChaos
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.roles import busiest_candidates, is_role
+from shoal.scenario.schema.roles import is_role, listed_candidates
 from shoal.scenario.validation.data_folders import has_data_folders
 from shoal.scenario.validation.needs import unmet_engine_requirements
 
@@ -23,7 +23,7 @@ def targets_by_fault_kind(chaos: ScenarioChaos, scenario: Scenario) -> dict[Reci
         name for name in targets if chaos.containers and container_has_data_folder(scenario, name)
     )
     has_roles = any(map(is_role, targets))
-    has_peers = len(targets) > 1 or has_roles
+    has_peers = len(targets) > 1 or has_roles or bool(chaos.coordinators)
     has_callers = any(
         source not in targets for traffic in scenario.traffic for source in traffic.source_containers
     )
@@ -37,6 +37,7 @@ def targets_by_fault_kind(chaos: ScenarioChaos, scenario: Scenario) -> dict[Reci
     else:
         kinds["kill"] = targets
         kinds["power-failure"] = kinds["crash-point"] = with_data
+    kinds["replace"] = chaos.replaced or ()
     if has_peers:
         kinds["partition"] = kinds["one-way"] = targets
     if has_peers or has_callers:
@@ -63,7 +64,7 @@ def _candidates_of(target: str, scenario: Scenario) -> list[str]:
     if not is_role(target):
         return [target]
     watch = scenario.watch.get(target.partition("=")[0])
-    names = watch.containers if watch else busiest_candidates(target, scenario.watch)
+    names = watch.containers if watch else listed_candidates(target, scenario.watch)
     return [name for name in names if not is_role(name)]
 
 

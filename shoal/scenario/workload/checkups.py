@@ -19,6 +19,8 @@ from shoal.scenario.workload.recording import WorkloadRecording
 
 ELEMENTS_MAX = 2_000_000
 """The most values that all checkups may return together. Later losses are dated less exactly."""
+LAG_S = 2.0
+"""How far the members of a cluster with several writers, such as Galera, may lag behind each other."""
 
 
 class CheckupReader:
@@ -34,6 +36,8 @@ class CheckupReader:
         self._asked = dict.fromkeys(recording.spec.source_containers, faults.count_ended_faults())
         """How many faults had ended when each container began its last checkup."""
         self.in_flight = 0
+        self.has_missed_write = False
+        """Whether a checkup has lacked a write that was confirmed well before it."""
 
     async def read_if_due(self, client: Client) -> bool:
         """Read if a fault has ended since the last checkup in a client's container. Return its success."""
@@ -50,6 +54,11 @@ class CheckupReader:
             read = await self._operations.send_and_record(client, Request(self._model.read))
         finally:
             self.in_flight -= 1
+        if read.has_values and not self.has_missed_write:
+            values, writes = set(read.result), confirmed_writes(self._recording.operations)
+            self.has_missed_write = any(
+                write.ended < read.began - LAG_S and write.value not in values for write in writes
+            )
         return read.outcome == "ok"
 
     def _would_hide_recovery(self) -> bool:

@@ -23,6 +23,7 @@ from shoal.scenario.ready.client import ReadyClient
 from shoal.scenario.ready.preparation import take_store
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.schema.systems import SYSTEMS
 from shoal.scenario.workload.checkups import CheckupReader
 from shoal.scenario.workload.operations import NEW_KEY, Client, OperationRunner
 from shoal.scenario.workload.pace import SLOWED_S, Pace
@@ -71,7 +72,9 @@ class WorkloadRunner:
         )
         self._checkups = CheckupReader(self._recording, faults, testbed.now)
         self._clients: dict[str, Client] = {}
-        self._store: WorkloadStore | None = None
+        self.store: WorkloadStore | None = None
+        """What was prepared for its ready clients."""
+        self.on_store: Callable[[WorkloadStore], None] = lambda _: None
         self._starts = {container: ClientStartThrottle(testbed) for container in spec.source_containers}
         self._is_stopping, self._has_stopped, self._is_over = (
             asyncio.Event(),
@@ -99,6 +102,11 @@ class WorkloadRunner:
         """Whether a client is busy with a read after a recovery."""
         return self._checkups.in_flight > 0
 
+    def has_primary_missed_write(self) -> bool:
+        """Return whether a checkup of a ready client has lacked a confirmed write, although it cannot lag."""
+        reads_primary = bool(self.spec.system) and SYSTEMS[self.spec.system].has_one_writer
+        return reads_primary and self._checkups.has_missed_write
+
     def make_name_unique(self, others: Collection[WorkloadRunner]) -> None:
         """Append a number to this workload's name if any of the workloads ``others`` has the same name."""
         if twins := sum(other.spec.name == self.spec.name for other in others):
@@ -115,7 +123,8 @@ class WorkloadRunner:
         try:
             try:
                 if self.spec.system:
-                    self._store = await take_store(self.spec, self._testbed, self._docker)
+                    self.store = await take_store(self.spec, self._testbed, self._docker)
+                    self.on_store(self.store)
                 if self._model.begins_empty:
                     await self._check_initially_empty()
                 containers = [
@@ -192,8 +201,8 @@ class WorkloadRunner:
     def _create_command_executor(
         self, container: str
     ) -> ExecPerOperationClient | PersistentClientProcess | ReadyClient:
-        if self._store is not None:
-            return ReadyClient(self._store, container, self._testbed, self._docker, self._stop_clients)
+        if self.store is not None:
+            return ReadyClient(self.store, container, self._testbed, self._docker, self._stop_clients)
         if self.spec.client_spec is None:
             return ExecPerOperationClient(container, self._docker, self._tasks)
         return PersistentClientProcess(

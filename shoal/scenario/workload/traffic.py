@@ -22,6 +22,7 @@ from shoal.scenario.schema.values import Seconds
 from shoal.scenario.workload.clients import WorkloadRunner
 from shoal.scenario.workload.request_sender import RequestSender
 from shoal.scenario.workload.settling import IsIntact, Unsettled
+from shoal.scenario.workload.stores import StoreObserver
 from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 from shoal.scenario.worlds.testbed import Testbed, command_failure
 
@@ -104,6 +105,7 @@ class BackgroundTrafficRunner:
         self.workloads: list[WorkloadRunner] = []
         self.finished: list[FinishedTrafficSamples] = []
         self.writes, self.answers = LatestSuccessTracker(), LatestSuccessTracker()
+        self.stores = StoreObserver(testbed, docker, faults, tasks)
         self._report = lost
         self._lost: dict[int, int] = {}
         self._testbed = testbed
@@ -143,13 +145,17 @@ class BackgroundTrafficRunner:
             spec, self._testbed, self._docker, self._faults, self._tasks, f"{seed}/traffic/{number}"
         )
         workload.is_scripted = is_scripted
+        if not is_scripted:  # a script can end a workload, and remove its servers
+            workload.on_store = self.stores.follow
         if has_bursts:
             workload.pace.rng = random.Random(f"{seed}/bursts/{number}")
         workload.make_name_unique([other for other in self.workloads if not other.is_finished])
         self.workloads.append(workload)
-        self._tasks.start(
-            workload.run_clients(self.client_count, self.writes.record_success), f"traffic {number}"
-        )
+        self._tasks.start(workload.run_clients(self.client_count, self._on_write), f"traffic {number}")
+
+    def _on_write(self, began: float, container: str) -> None:
+        self.writes.record_success(began, container)
+        self.stores.on_confirmed_write()
 
     def count_operations(self) -> int:
         """Count the recorded requests, and the operations of all workloads."""
@@ -211,6 +217,7 @@ class BackgroundTrafficRunner:
                 for workload in self.unfinished_workloads()
             )
         )
+        await self.stores.look()
         for number, spec in [*self._limited.items()]:
             while self._open[number]:
                 await asyncio.wait([next(iter(self._open[number]))])

@@ -8,7 +8,7 @@ from typing import Any
 
 from shoal.scenario.models.base import Request
 from shoal.scenario.ready.drivers.http_api import HttpSession
-from shoal.scenario.ready.session import OTHER_VALUE, NoEffect, Unconfirmed, Value, decode_base64
+from shoal.scenario.ready.session import OTHER_VALUE, MemberState, NoEffect, Unconfirmed, Value, decode_base64
 
 
 class ConsulSession(HttpSession):
@@ -26,6 +26,9 @@ class ConsulSession(HttpSession):
         self._put(store, 0)
 
     def read(self, store: str, key: int, *, may_lag: bool) -> Value:
+        if self.spec.model == "set" and may_lag:
+            entries = self._get(f"{store}/", "recurse")
+            return tuple(self.parse_number(decode_base64(entry.get("Value"))) for entry in entries)
         if self.spec.model == "set":
             names = self._get(f"{store}/", "keys")
             return tuple(self.parse_number(name.removeprefix(f"{store}/")) for name in names)
@@ -40,6 +43,20 @@ class ConsulSession(HttpSession):
                 raise NoEffect(OTHER_VALUE)
         elif not self._put(name, request.argument):
             raise Unconfirmed("Consul has answered false")
+
+    def leads_store(self, store: str) -> bool:
+        return self._own_statistics().get("leader") == "true"
+
+    def read_member_state(self, store: str, *, asks_for_data: bool) -> MemberState:
+        # An agent that is no server forwards all requests.
+        is_server = asks_for_data and self._own_statistics().get("server") == "true"
+        return super().read_member_state(store, asks_for_data=is_server)
+
+    def _own_statistics(self) -> dict[str, str]:
+        response, text = self.request("GET", "/v1/agent/self")
+        if response.status != HTTPStatus.OK:
+            raise NoEffect(f"HTTP {response.status}: {text}")
+        return dict(json.loads(text)["Stats"]["consul"])
 
     def _get_register(self, name: str) -> tuple[int | None, int]:
         """Return the value of a key, and the index of its last change."""

@@ -73,6 +73,10 @@ class EtcdSession(HttpSession):
         if not self._call("kv/txn", transaction).get("succeeded"):
             raise NoEffect(OTHER_VALUE)
 
+    def leads_store(self, store: str) -> bool:
+        status = self._call("maintenance/status", {})
+        return bool(status.get("leader") == status["header"]["member_id"])
+
     def _call(self, method: str, body: object) -> Any:
         response, text = self.request("POST", f"/v3/{method}", json.dumps(body))
         return _parse_reply(response.status, text)

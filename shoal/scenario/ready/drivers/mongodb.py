@@ -18,15 +18,19 @@ from shoal.scenario.ready.drivers.unix_relay import unix_relay
 from shoal.scenario.ready.session import (
     OTHER_VALUE,
     AccessDenied,
+    MemberState,
     NoEffect,
     NotANumber,
     NotPrimary,
     Session,
+    StoreMissing,
     Value,
 )
 
 OWN_DATABASE = "shoal"
-UNAUTHORIZED, AUTHENTICATION_FAILED = 13, 18
+UNAUTHORIZED, AUTHENTICATION_FAILED, NOT_YET_INITIALIZED = 13, 18, 94
+NO_REPLICA_SET = "this server is in no replica set yet: run rs.initiate() in `setup`"
+BATCH_SIZE = 100_000
 MAJORITY = WriteConcern("majority", j=True)
 JOURNALED = WriteConcern(1, j=True)
 """The safest concern without a replica set. There, MongoDB confirms MAJORITY before it is durable."""
@@ -52,7 +56,8 @@ class MongodbSession(Session):
 
     # PyMongo raises ConfigurationError for the features that a member lacks while it starts.
     fault_errors = (ConnectionFailure, OperationFailure, ConfigurationError)
-    _is_primary = _is_standalone = False
+    _is_primary = _is_standalone = _is_router = False
+    _replica_set = ""
 
     def connect(self) -> None:
         path = self.cleanup.enter_context(unix_relay(self.tunnels))
@@ -88,7 +93,7 @@ class MongodbSession(Session):
             raise self._classified(error) from None
 
     def create_store(self, store: str) -> None:
-        self._require_primary()
+        self.require_primary()
         if not self.has_store(store):
             try:
                 with pymongo.timeout(SERVER_TIMEOUT_FACTOR * self.timeout_s):
@@ -97,6 +102,32 @@ class MongodbSession(Session):
                     )
             except OperationFailure as error:
                 raise self._classified(error) from None
+        if self._is_router:  # a hashed key gives each shard a part of an empty collection at once
+            self._client.admin.command("enableSharding", self._database.name)
+            self._client.admin.command(
+                "shardCollection", f"{self._database.name}.{store}", key={"_id": "hashed"}
+            )
+
+    def leads_store(self, store: str) -> bool:
+        self._ask_role()
+        return self._is_primary
+
+    def read_member_state(self, store: str, *, asks_for_data: bool) -> MemberState:
+        state = super().read_member_state(store, asks_for_data=asks_for_data)
+        return state._replace(
+            leads=(self._replica_set,) if state.leads else ()
+        )  # each shard is a replica set
+
+    def read_settings(self) -> dict[str, str]:
+        if not self._replica_set:
+            return {"replica set": ""}
+        config = self._client.admin.command("replSetGetConfig")["config"]
+        concern = self._client.admin.command("getDefaultRWConcern").get("defaultWriteConcern", {})
+        return {
+            "replica set": self._replica_set,
+            "w": str(concern.get("w", 1)),
+            "electionTimeoutMillis": str(config["settings"]["electionTimeoutMillis"]),
+        }
 
     def read(self, store: str, key: int, *, may_lag: bool) -> Value:
         with pymongo.timeout(SERVER_TIMEOUT_FACTOR * self.timeout_s):
@@ -117,10 +148,12 @@ class MongodbSession(Session):
             level = "local"
         else:
             self._is_primary &= level == "linearizable"  # a secondary would answer at the other levels
-            self._require_primary()
+            self.require_primary()
         collection = self._database.get_collection(store, read_concern=ReadConcern(level))
         if self.spec.model == "set":
-            elements = collection.distinct("_id")
+            # `distinct` answers from the index, in one reply.
+            documents = collection.find({}, batch_size=BATCH_SIZE) if may_lag else ()
+            elements = [document["_id"] for document in documents] if may_lag else collection.distinct("_id")
             return tuple(self._parse_integer(element) for element in elements if element != BARRIER)
         document = collection.find_one({"_id": key})
         return None if document is None else self._parse_integer(document.get("v"))
@@ -132,7 +165,7 @@ class MongodbSession(Session):
         return self.parse_number(str(int(stored)))
 
     def _write(self, store: str, key: int, request: Request) -> None:
-        self._require_primary()
+        self.require_primary()
         is_safest = self.consistency == "linearizable"
         concern = self._safest_concern if is_safest else WRITE_CONCERNS[self.consistency]
         collection: Collection[dict[str, Any]] = self._database.get_collection(store, write_concern=concern)
@@ -150,7 +183,7 @@ class MongodbSession(Session):
     def _safest_concern(self) -> WriteConcern:
         return JOURNALED if self._is_standalone else MAJORITY
 
-    def _require_primary(self) -> None:
+    def require_primary(self) -> None:
         """Raise NotPrimary on a secondary. If a primary steps down, the next error ends the session."""
         if not self._is_primary:
             self._ask_role()
@@ -160,9 +193,18 @@ class MongodbSession(Session):
     def _ask_role(self) -> None:
         hello = self._client.admin.command("isMaster")
         if hello.get("isreplicaset"):
-            raise ConnectionError("this server is in no replica set yet: run rs.initiate() in `setup`")
-        self._is_primary = hello["ismaster"]
-        self._is_standalone = "setName" not in hello and hello.get("msg") != "isdbgrid"
+            raise (StoreMissing if self._lacks_configuration() else ConnectionError)(NO_REPLICA_SET)
+        self._is_primary, self._replica_set = hello["ismaster"], hello.get("setName", "")
+        self._is_router = hello.get("msg") == "isdbgrid"
+        self._is_standalone = not (self._replica_set or self._is_router)
+
+    def _lacks_configuration(self) -> bool:
+        """Return whether the server has no replica set at all, as with an empty data folder."""
+        try:
+            self._client.admin.command("replSetGetStatus")
+        except OperationFailure as error:
+            return error.code == NOT_YET_INITIALIZED
+        return False
 
     def _is_temporary_server(self) -> bool:
         try:

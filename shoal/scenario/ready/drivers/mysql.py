@@ -7,11 +7,26 @@ from pymysql.constants import ER
 from pymysql.converters import encoders
 
 from shoal.scenario.ready.drivers.sql import Rows, SqlSession
-from shoal.scenario.ready.session import AccessDenied, LoginUnusable, NoEffect, RoleHidden
+from shoal.scenario.ready.session import (
+    AccessDenied,
+    DatabaseMissing,
+    NoEffect,
+    RoleHidden,
+    StoreMissing,
+    Value,
+)
 
 OWN_DATABASE = "shoal"
 CONFLICTS = (ER.LOCK_DEADLOCK, ER.LOCK_WAIT_TIMEOUT, ER.CHECKREAD)
 """The usual errors inside a transaction, after which the connection can roll back and go on."""
+NO_STORE = (ER.NO_SUCH_TABLE, ER.NO_DB_ERROR, ER.BAD_DB_ERROR)
+SETTINGS = (
+    "innodb_flush_log_at_trx_commit",
+    "log_bin",
+    "sync_binlog",
+    "rpl_semi_sync_master_enabled",
+    "rpl_semi_sync_source_enabled",
+)
 ACCESS_DENIED_NO_PASSWORD = 1698
 DENIED = (
     ACCESS_DENIED_NO_PASSWORD,
@@ -55,7 +70,7 @@ class MysqlSession(SqlSession):
             if error.args[0] != ER.BAD_DB_ERROR:
                 raise self._classified(error) from None
             if self.login.database:
-                raise LoginUnusable(self.describe_error(error)) from None
+                raise DatabaseMissing(self.describe_error(error)) from None
             return False
         return True
 
@@ -85,6 +100,19 @@ class MysqlSession(SqlSession):
             self.execute(f"create database if not exists {OWN_DATABASE}")
             self._select_database()
         self.execute(self.table_definition(store))
+
+    def read(self, store: str, key: int, *, may_lag: bool) -> Value:
+        try:
+            return super().read(store, key, may_lag=may_lag)
+        except pymysql.Error as error:
+            if error.args[0] not in NO_STORE:
+                raise
+            self._select_database()  # for the next read, if replication has brought the database meanwhile
+            raise StoreMissing(self.describe_error(error)) from None
+
+    def read_settings(self) -> dict[str, str]:
+        rows = self.execute(f"show global variables where variable_name in {SETTINGS}").rows
+        return {name.decode(): value.decode() for name, value in rows}
 
     def execute(self, statement: str) -> Rows:
         try:

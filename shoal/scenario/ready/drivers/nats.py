@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import socket
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Sequence
 from typing import Any
 
 from nats import errors
@@ -18,8 +18,10 @@ from shoal.scenario.models.base import Request
 from shoal.scenario.ready.session import (
     OTHER_VALUE,
     AccessDenied,
+    MemberState,
     NoEffect,
     Session,
+    StoreMissing,
     Unconfirmed,
     Value,
     decode_base64,
@@ -29,6 +31,8 @@ NO_MESSAGE, NO_STREAM, WRONG_LAST_SEQUENCE = (10037,), (10059,), (10071, 10164)
 """Values of `err_code` (nats-server: server/errors.json)."""
 REPLICAS_USUAL, REPLICAS_MAX = 3, 5
 CLOSED_POLL_S = 0.02
+FETCH_BATCH = 200
+"""How many messages a final read asks for at once."""
 
 
 class _TunnelLoop(asyncio.SelectorEventLoop):
@@ -85,16 +89,21 @@ class NatsSession(Session):
                 task.cancel()
             raise ConnectionError("the server has closed the connection")
 
-    async def _reply_unless_closed(self, request: Coroutine[Any, Any, Msg]) -> Msg:
-        """End a request when the connection ends. The driver would wait for its timeout.
+    async def _replies_unless_closed(self, requests: Sequence[Coroutine[Any, Any, Msg]]) -> list[Msg]:
+        """End requests when the connection ends. The driver would wait for their timeout.
 
         This polls, because older drivers do not call `closed_cb` if the server ends the connection.
         """
-        asking = self._loop.create_task(request)
+        asking = asyncio.gather(*requests, return_exceptions=True)
         while not (await asyncio.wait([asking], timeout=CLOSED_POLL_S))[0]:
             if self._client.is_closed:
                 asking.cancel()
-        return asking.result()
+        messages = []
+        for reply in asking.result():
+            if isinstance(reply, BaseException):
+                raise reply
+            messages.append(reply)
+        return messages
 
     def has_store(self, store: str) -> bool:
         if not self._server_info.get("jetstream"):
@@ -116,6 +125,20 @@ class NatsSession(Session):
     def read(self, store: str, key: int, *, may_lag: bool) -> Value:
         if self.spec.model != "set":
             return self._get_register(store, key)[0]
+        listed = self._list_elements(store)
+        if not may_lag:
+            return listed
+        # The index of subjects outlives a message whose checksum is wrong.
+        fetched: list[int] = []
+        for first in range(0, len(listed), FETCH_BATCH):
+            queries = [
+                {"last_by_subj": f"{store}.{number}"} for number in listed[first : first + FETCH_BATCH]
+            ]
+            replies = self._request_all(f"$JS.API.STREAM.MSG.GET.{store}", queries, NO_MESSAGE)
+            fetched += [self._parse_message(reply) for reply in replies if reply is not None]
+        return tuple(fetched)
+
+    def _list_elements(self, store: str) -> tuple[int, ...]:
         subjects: dict[str, int] = {}
         while True:  # a reply lists at most 100,000 subjects
             state = self._stream_state(store, {"subjects_filter": f"{store}.*", "offset": len(subjects)})
@@ -123,6 +146,16 @@ class NatsSession(Session):
             subjects |= {subject: self.parse_number(subject.removeprefix(f"{store}.")) for subject in page}
             if not page or len(subjects) >= state["num_subjects"]:
                 return tuple(subjects.values())
+
+    def leads_store(self, store: str) -> bool:
+        return bool(self.read_member_state(store, asks_for_data=False).leads)
+
+    def read_member_state(self, store: str, *, asks_for_data: bool) -> MemberState:
+        cluster = self._request(f"$JS.API.STREAM.INFO.{store}", {}).get("cluster", {})
+        own_name = self._server_info.get("server_name")
+        is_leader = cluster.get("leader") == own_name
+        is_replica = any(replica["name"] == own_name for replica in cluster.get("replicas") or ())
+        return MemberState(("",) if is_leader else (), is_leader or is_replica)
 
     def write(self, store: str, key: int, request: Request) -> None:
         subject = f"{store}.{request.argument if request.function == 'add' else key}"
@@ -143,7 +176,10 @@ class NatsSession(Session):
             if self._stream_state(store, {"subjects_filter": f"{store}.{key}"}).get("subjects"):
                 raise NoEffect("the stream has a message for this key, but has not returned it")
             return None, 0
-        return self.parse_number(decode_base64(reply["message"].get("data"))), reply["message"]["seq"]
+        return self._parse_message(reply), reply["message"]["seq"]
+
+    def _parse_message(self, reply: Any) -> int:
+        return self.parse_number(decode_base64(reply["message"].get("data")))
 
     def _stream_state(self, store: str, query: object, tolerated: tuple[int, ...] = ()) -> Any:
         if (reply := self._request(f"$JS.API.STREAM.INFO.{store}", query, tolerated)) is None:
@@ -160,9 +196,22 @@ class NatsSession(Session):
         headers: dict[str, str] | None = None,
     ) -> Any:
         """Send a request, and return its reply; None if that is an error with a code in ``tolerated``."""
-        asking = self._client.request(subject, json.dumps(body).encode(), self.timeout_s, headers=headers)
+        return self._request_all(subject, [body], tolerated, headers)[0]
+
+    def _request_all(
+        self,
+        subject: str,
+        bodies: Sequence[object],
+        tolerated: tuple[int, ...],
+        headers: dict[str, str] | None = None,
+    ) -> list[Any]:
+        """Send several requests at once, and return their replies as ``_request`` does."""
+        requests = [
+            self._client.request(subject, json.dumps(body).encode(), self.timeout_s, headers=headers)
+            for body in bodies
+        ]
         try:
-            message = self._loop.run_until_complete(self._reply_unless_closed(asking))
+            messages = self._loop.run_until_complete(self._replies_unless_closed(requests))
         except errors.NoRespondersError as error:
             raise Unconfirmed(str(error)) from None
         except errors.TimeoutError:
@@ -171,9 +220,14 @@ class NatsSession(Session):
             raise (Unconfirmed if is_usable else TimeoutError)(f"{NO_ANSWER} {self.timeout_s:g} s") from None
         except asyncio.CancelledError:
             raise ConnectionError("the server has closed the connection") from None
-        reply = json.loads(message.data.decode(errors="replace"))
-        if (refusal := reply.get("error")) is None:
-            return reply
-        if refusal.get("err_code") not in tolerated:
-            raise Unconfirmed(f"{refusal.get('description')} (error {refusal.get('err_code')})")
+        return [_parse_reply(message, tolerated) for message in messages]
+
+
+def _parse_reply(message: Msg, tolerated: tuple[int, ...]) -> Any:
+    reply = json.loads(message.data.decode(errors="replace"))
+    if (refusal := reply.get("error")) is None:
+        return reply
+    if refusal.get("err_code") in tolerated:
         return None
+    error = StoreMissing if refusal.get("err_code") in NO_STREAM else Unconfirmed
+    raise error(f"{refusal.get('description')} (error {refusal.get('err_code')})")

@@ -6,14 +6,24 @@ from pg8000.native import Connection, DatabaseError, InterfaceError
 
 from shoal.scenario.models.base import Request
 from shoal.scenario.ready.drivers.sql import Rows, SqlSession
-from shoal.scenario.ready.session import AccessDenied, LoginUnusable, NoEffect, Unconfirmed, Value
+from shoal.scenario.ready.session import (
+    AccessDenied,
+    DatabaseMissing,
+    LoginUnusable,
+    NoEffect,
+    StoreMissing,
+    Unconfirmed,
+    Value,
+)
 
 ROLLED_BACK = ("40001", "40P01", "25006")
 """The SQLSTATEs serialization_failure, deadlock_detected and read_only_sql_transaction."""
 DENIED = ("28000", "28P01", "42501")
 """invalid_authorization_specification, invalid_password and insufficient_privilege."""
-UNUSABLE = ("3D000", "08P01")
-"""invalid_catalog_name, and protocol_violation, with which PgBouncer refuses any login."""
+NO_DATABASE, NO_TABLE = "3D000", "42P01"
+PROTOCOL_VIOLATION = "08P01"
+"""With this SQLSTATE, PgBouncer refuses any login."""
+SETTINGS = ("fsync", "synchronous_commit", "synchronous_standby_names")
 WAITING_MAX = 20
 """How many of the server's connections, by default 100, the writes that have timed out may occupy."""
 COUNT_WAITING = (
@@ -43,7 +53,9 @@ class PostgresSession(SqlSession):
                 application_name="shoal",
             )
         except DatabaseError as error:
-            if _fields_of(error).get("C") in UNUSABLE:
+            if _fields_of(error).get("C") == NO_DATABASE:
+                raise DatabaseMissing(self.describe_error(error)) from None
+            if _fields_of(error).get("C") == PROTOCOL_VIOLATION:
                 raise LoginUnusable(self.describe_error(error)) from None
             raise self._classified(error) from None
         self.cleanup.callback(self._connection.close)
@@ -65,7 +77,15 @@ class PostgresSession(SqlSession):
     def read(self, store: str, key: int, *, may_lag: bool) -> Value:
         # A pooler can hide a restart, and a standby refuses only the serializable level.
         self._is_primary &= self.consistency == "serializable"
-        return super().read(store, key, may_lag=may_lag)
+        try:
+            return super().read(store, key, may_lag=may_lag)
+        except DatabaseError as error:
+            if _fields_of(error).get("C") == NO_TABLE:
+                raise StoreMissing(self.describe_error(error)) from None
+            raise
+
+    def read_settings(self) -> dict[str, str]:
+        return {name: self._run(f"show {name}").rows[0][0] for name in SETTINGS}
 
     def write(self, store: str, key: int, request: Request) -> None:
         # A commit that waits for a standby outlives its client. Cancelling it would show readers a value that

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import socket
 from collections.abc import Callable
 from typing import Any, TypeAlias
@@ -9,11 +10,13 @@ from typing import Any, TypeAlias
 import redis
 from redis import exceptions
 from redis.connection import DefaultParser
+from redis.crc import key_slot
 
 from shoal.scenario.models.base import Request
 from shoal.scenario.ready.session import (
     OTHER_VALUE,
     AccessDenied,
+    MemberState,
     NoEffect,
     NotANumber,
     NotPrimary,
@@ -26,6 +29,11 @@ Command: TypeAlias = tuple[str | int, ...]
 Parse: TypeAlias = Callable[[object], Value]
 REJECTIONS = ("ASK", "CLUSTERDOWN", "MASTERDOWN", "MISCONF", "MOVED", "NOREPLICAS", "OOM", "READONLY")
 """The error codes with which processCommand, in Redis's server.c, rejects a command before it runs."""
+NOT_OFFERED = ("ERR", "NOPERM")
+"""The error codes of a command that was renamed, or that the user may not run."""
+SETTINGS = ("appendonly", "appendfsync", "min-replicas-to-write", "cluster-node-timeout")
+SLOTS = 16_384
+SNAPSHOT_ATTEMPTS = 3
 COMPARE_AND_SET = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('set', KEYS[1], ARGV[2])"
 
 
@@ -67,24 +75,55 @@ class _TunnelConnection(redis.Connection):
 
 
 class RedisSession(Session):
-    """Keeps its data under the keys STORE:NUMBER. In a Redis Cluster, it follows each key to its primary."""
+    """Keeps its data under the keys STORE:NUMBER.
+
+    In a Redis Cluster, each key ends with the hash tag of a shard, and a set has a key in every shard. The
+    session follows each key to its primary.
+    """
 
     fault_errors = (exceptions.ConnectionError, exceptions.TimeoutError, exceptions.ResponseError)
 
     def connect(self) -> None:
         self._connections: dict[tuple[str, int], Any] = {}
         self._owners: dict[str, tuple[str, int]] = {}
+        self._is_primary = self._shows_role = False
         self._connection_to(self.tunnels.server)
 
     def has_store(self, store: str) -> bool:
         # A cluster can lose the key STORE with its shard, and keep the data of that earlier workload.
-        return any(self._call(name, ("EXISTS", name))[0] for name in (store, f"{store}:0"))
+        marks = [f"{store}{{{tag}}}" for tag in self.shards or self._choose_shard_tags()]
+        return any(self._call(name, ("EXISTS", name))[0] for name in (store, f"{store}:0", *marks))
 
     def create_store(self, store: str) -> None:
+        self.shards = self._choose_shard_tags()
+        self.require_primary()
+        for tag in self.shards:  # these keys show which members have a part of the store
+            self._call(name := f"{store}{{{tag}}}", ("SET", name, 0))
         self._call(store, ("SET", store, 0))
 
+    def _choose_shard_tags(self) -> tuple[str, ...]:
+        """Return a hash tag for each master of a cluster; none if the server is in no cluster."""
+        (ranges,) = self._exchange(self.tunnels.server, (("CLUSTER", "SLOTS"),))
+        if isinstance(ranges, _ErrorReply):
+            return ()
+        slots_by_master: dict[bytes, set[int]] = {}
+        for first, last, (_, _, master, *_), *_ in sorted(ranges, key=lambda slots: slots[0]):
+            slots_by_master.setdefault(master, set()).update(range(first, last + 1))
+        if sum(map(len, slots_by_master.values())) < SLOTS:
+            raise NoEffect("the cluster does not cover all slots yet: create it in `setup`")
+        return tuple(
+            next(str(tag) for tag in itertools.count() if key_slot(b"%d" % tag) in slots)
+            for slots in slots_by_master.values()
+        )
+
+    def _key_name(self, store: str, key: int, place: int) -> str:
+        """Return the name of a key. In a cluster, the number ``place`` chooses its shard."""
+        return f"{store}:{key}" + (f"{{{self.shards[place % len(self.shards)]}}}" if self.shards else "")
+
     def read(self, store: str, key: int, *, may_lag: bool) -> Value:
-        name = f"{store}:{key}"
+        name = self._key_name(store, key, key)
+        if self.spec.model == "set" and self.shards:
+            return self._read_all_shards(store, key)
         value: Value
         if self.spec.model == "queue":
             # A replica refuses to dequeue, but can tell that its queue is empty.
@@ -101,6 +140,44 @@ class RedisSession(Session):
                     raise NotPrimary
         return value
 
+    def _read_all_shards(self, store: str, key: int) -> tuple[int, ...]:
+        """Return the set as it was at one instant: when its last part was read, no other part had grown."""
+        names = [self._key_name(store, key, place) for place in range(len(self.shards))]
+        for _ in range(SNAPSHOT_ATTEMPTS):
+            parts = [self._call(name, ("SMEMBERS", name), parse=self._parse_value)[0] for name in names]
+            sizes = [self._call(name, ("SCARD", name))[0] for name in names[:-1]]
+            if sizes == [len(part) for part in parts[:-1]]:
+                return tuple(itertools.chain(*parts))
+        raise NoEffect("the shards have changed during each read")
+
+    def leads_store(self, store: str) -> bool:
+        return bool(self._call("", ("ROLE",))[0][0] == b"master")
+
+    def require_primary(self) -> None:
+        """Raise NotPrimary on a replica, which may well accept a write. In a cluster, it would redirect."""
+        if self._is_primary or self.shards or self.consistency == "local":
+            return
+        (role,) = self._exchange(self.tunnels.server, (("ROLE",),))
+        self._shows_role = _error_code(role) not in NOT_OFFERED
+        if self._shows_role and isinstance(role, _ErrorReply):
+            raise NoEffect(str(role))
+        if self._shows_role and role[0] != b"master":
+            raise NotPrimary
+        self._is_primary = True
+
+    def read_member_state(self, store: str, *, asks_for_data: bool) -> MemberState:
+        if not self.shards:
+            return super().read_member_state(store, asks_for_data=asks_for_data)
+        # After READONLY, a server redirects only the keys of other shards.
+        questions: list[Command] = [("EXISTS", f"{store}{{{tag}}}") for tag in self.shards]
+        _, *replies = self._exchange(self.tunnels.server, (("READONLY",), *questions))
+        own = tuple(tag for tag, reply in zip(self.shards, replies, strict=True) if not _error_code(reply))
+        return MemberState(own if self.leads_store(store) else (), 1 in replies)
+
+    def read_settings(self) -> dict[str, str]:
+        replies = self._call("", *(("CONFIG", "GET", name) for name in SETTINGS))
+        return {name: reply[1].decode() for name, reply in zip(SETTINGS, replies, strict=True) if reply}
+
     def _parse_value(self, reply: object) -> Value:
         if self.spec.model not in ("set", "log"):
             return None if reply is None else self.parse_number(reply)
@@ -109,7 +186,7 @@ class RedisSession(Session):
         return tuple(map(self.parse_number, reply))
 
     def write(self, store: str, key: int, request: Request) -> None:
-        name = f"{store}:{key}"
+        name = self._key_name(store, key, request.argument if self.spec.model == "set" else key)
         if request.function != "cas":
             verbs = {"set": "SADD", "counter": "INCRBY", "queue": "RPUSH", "log": "RPUSH"}
             self._change(name, (verbs.get(self.spec.model, "SET"), name, request.argument))
@@ -118,15 +195,22 @@ class RedisSession(Session):
 
     def _change(self, name: str, command: Command, parse: Parse | None = None) -> Any:
         """Send a command that writes, and wait for what `consistency` asks."""
-        if self.consistency == "save":  # in one packet, so that nobody reads the value before it is saved
-            return self._call(name, command, ("SAVE",), parse=parse)[0]
+        self.require_primary()
+        further: dict[str, Command] = {}  # in one packet, so that nobody reads the value before it is saved
+        if self._shows_role:
+            further["role"] = ("ROLE",)
+        if self.consistency == "save":
+            further["save"] = ("SAVE",)
         if self.consistency == "wait":
-            wait = "WAIT", 1, max(1, int(self.timeout_s * 500))
-            reply, replicas = self._call(name, command, wait, parse=parse)
-            if not replicas:
-                raise Unconfirmed("no replica has acknowledged the write")
-            return reply
-        return self._call(name, command, parse=parse)[0]
+            further["wait"] = "WAIT", 1, max(1, int(self.timeout_s * 500))
+        reply, *rest = self._call(name, command, *further.values(), parse=parse)
+        replies = dict(zip(further, rest, strict=True))
+        if "role" in replies and replies["role"][0] != b"master":
+            self._is_primary = False
+            raise Unconfirmed("the server has become a replica, and has still accepted the write")
+        if "wait" in replies and not replies["wait"]:
+            raise Unconfirmed("no replica has acknowledged the write")
+        return reply
 
     def _call(self, name: str, *commands: Command, parse: Parse | None = None) -> list[Any]:
         """Send commands together to the server of the key ``name``. Only the first may change that key.
@@ -140,6 +224,7 @@ class RedisSession(Session):
             self._owners[name] = host or server[0], int(port)
             replies = self._exchange(self._owners[name], commands, parse)
         if _error_code(replies[0]) == "READONLY" and self.consistency != "local":
+            self._is_primary = False
             raise NotPrimary
         for number, reply in enumerate(replies):
             if isinstance(reply, _ErrorReply):

@@ -46,6 +46,9 @@ class SqlSession(Session):
         if not (self._is_in_transaction or self.is_primary()):
             raise NotPrimary
 
+    def leads_store(self, store: str) -> bool:
+        return self.is_primary()
+
     def table_definition(self, store: str) -> str:
         """Return the statement that creates a store."""
         kind = "text" if self.spec.model == "list-append" else "bigint"

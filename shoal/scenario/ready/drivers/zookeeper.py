@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import socket
 import threading
@@ -21,6 +22,7 @@ from shoal.scenario.ready.session import (
     NoEffect,
     NotANumber,
     Session,
+    StoreMissing,
     Unconfirmed,
     Value,
 )
@@ -89,23 +91,44 @@ class ZookeeperSession(Session):
             self._await(self._client.create_async(f"/{store}"))
 
     def read(self, store: str, key: int, *, may_lag: bool) -> Value:
-        if self.consistency == "quorum":
-            self._await(self._client.set_async(f"/{store}", b""))
-        elif self.consistency == "sync":
-            self._await(self._client.sync_async(f"/{store}"))
-        if self.spec.model == "set":
-            try:
-                names = self._await(self._client.get_children_async(f"/{store}"))
-            except UnicodeDecodeError as error:
-                raise NotANumber(error.object) from None
-            return tuple(map(self.parse_number, names))
+        try:
+            if self.consistency == "quorum":
+                self._await(self._client.set_async(f"/{store}", b""))
+            elif self.consistency == "sync":
+                self._await(self._client.sync_async(f"/{store}"))
+            if self.spec.model == "set":
+                return self._read_set(store, fetches=may_lag)
+        except exceptions.NoNodeError:
+            raise StoreMissing(f"the znode /{store} does not exist") from None
         return self._get_register(f"/{store}/{key}")[0]
+
+    def _read_set(self, store: str, *, fetches: bool) -> tuple[int, ...]:
+        try:
+            names = self._await(self._client.get_children_async(f"/{store}"))
+        except UnicodeDecodeError as error:
+            raise NotANumber(error.object) from None
+        listed = tuple(map(self.parse_number, names))
+        if not fetches:
+            return listed
+        replies, fetched = [self._client.get_async(f"/{store}/{name}") for name in names], []
+        for reply in replies:
+            with contextlib.suppress(exceptions.NoNodeError):  # it is listed, but nobody can read it
+                fetched.append(self.parse_number(self._await(reply)[0]))
+        return tuple(fetched)
+
+    def leads_store(self, store: str) -> bool:
+        # `srvr` is the only four-letter command that a server allows by default.
+        with self.tunnels.open() as tunnel, tunnel.makefile("rb") as reply:
+            tunnel.sendall(b"srvr")
+            return b"Mode: leader" in reply.read().splitlines()
 
     def write(self, store: str, key: int, request: Request) -> None:
         path = f"/{store}/{key}"
         try:
             if request.function == "add":
-                self._await(self._client.create_async(f"/{store}/{request.argument}"))
+                self._await(
+                    self._client.create_async(f"/{store}/{request.argument}", b"%d" % request.argument)
+                )
             elif request.function == "write":
                 self._set_or_create(path, b"%d" % request.argument)
             else:

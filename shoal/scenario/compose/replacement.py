@@ -1,25 +1,103 @@
-"""Replaces a container of a Compose project by a new one with empty volumes, for `loses_files`."""
+"""Replaces a container by a new one: with empty volumes for `loses_files`, or with its named volumes."""
 
 from __future__ import annotations
 
+import asyncio
 import json
 from functools import partial
 from pathlib import PurePosixPath
 from typing import Any
 from urllib.parse import quote
 
+from msgspec.structs import replace
+
+from shoal.scenario.compose.binds import binds_of_data_folders
 from shoal.scenario.compose.names import PROJECT_LABEL
+from shoal.scenario.compose.placed import ComposeProjectOnHosts
 from shoal.scenario.compose.volumes import SHARED_LABEL
-from shoal.scenario.docker.client import ok
+from shoal.scenario.docker.client import DockerClient, is_success_or_unchanged, ok
 from shoal.scenario.docker.commands import TrackedContainer
+from shoal.scenario.docker.mounts import mount_sources, storage_at
+from shoal.scenario.docker.processes import read_processes
+from shoal.scenario.results.fault_effects import list_paths
 from shoal.scenario.schema.containers import normalize_folder_paths
+from shoal.scenario.schema.model import Scenario
 from shoal.scenario.validation.data_folders import ADVICE
 from shoal.scenario.worlds.testbed import Outcome, Testbed
+
+FILES_SHOWN = 3
 
 
 class _ReplacementRefused(Exception):
     def __init__(self, outcome: Outcome) -> None:
         self.outcome = outcome
+
+
+def with_replaced_containers(scenario: Scenario, project: ComposeProjectOnHosts) -> Scenario:
+    """Fill in the key `replace` of each `chaos` entry: its targets that are meant to keep files."""
+    services = {bind.service for bind in binds_of_data_folders(project)}
+    for name, service in project.services_in_dependency_order.items():
+        mounts = [mount for mount in service.get("volumes", ()) if not mount.get("read_only")]
+        if any(mount["type"] == "volume" and "source" in mount for mount in mounts):
+            services.add(name)
+    keeping = services | {name for service in services for name in project.containers_of(service)}
+    entries = []
+    for chaos in scenario.chaos:
+        replaced = tuple(name for name in chaos.containers if name in keeping)
+        is_open = chaos.replaced is None and chaos.uses_common_recipe
+        entries.append(replace(chaos, replaced=replaced) if is_open and replaced else chaos)
+    return replace(scenario, chaos=tuple(entries))
+
+
+class ContainerReplacer:
+    """Replaces containers as `docker compose down` and `up` do.
+
+    Of the containers that are replaced together, none starts before all are gone. Otherwise an old member
+    could hand its data to a new one.
+    """
+
+    def __init__(self, testbed: Testbed, docker: DockerClient) -> None:
+        self._testbed, self._docker = testbed, docker
+        self._leaving: set[str] = set()
+        self._all_gone = asyncio.Event()
+
+    async def describe_files_at_risk(self, name: str) -> list[str]:
+        """Return a note on the files that a container is writing, and that a new one will not have."""
+        container = await read_processes(self._docker, name)
+        answer = await self._docker.send_container_request(name, "GET", "/json")
+        if not ok(answer):
+            return []
+        inspected = json.loads(answer.text)
+        files = dict.fromkeys(file for process in container.processes for file in process.written_files)
+        lost = [
+            file
+            for file in files
+            if storage_at(container.mount_point_of(file), inspected) not in ("volume", None)
+        ]
+        shown = list_paths(lost, len(lost), FILES_SHOWN)
+        return [f"it was writing {shown}, outside its named volumes"] if lost else []
+
+    async def replace_container(self, name: str) -> Outcome:
+        """Stop and remove a container with its anonymous volumes, and start one with the same settings."""
+        placed = self._docker.containers[name]
+        ask, path = partial(_request_json, self._testbed, placed.node), f"/containers/{quote(name)}"
+        self._leaving.add(name)
+        self._all_gone.clear()
+        try:
+            try:
+                inspected = await ask("GET", f"{path}/json")
+                if not is_success_or_unchanged(stopped := await self._docker.change_state(name, "stop")):
+                    return stopped
+                await ask("DELETE", f"{path}?force=1&v=1")
+            finally:
+                self._leaving.discard(name)
+                if not self._leaving:
+                    self._all_gone.set()
+            await self._all_gone.wait()
+            await ask("POST", f"/containers/create?name={quote(name)}", _create_request_body(inspected))
+        except _ReplacementRefused as refused:
+            return refused.outcome
+        return await self._docker.change_state(name, "start")
 
 
 async def recreate_with_empty_volumes(testbed: Testbed, name: str, placed: TrackedContainer) -> Outcome:
@@ -69,7 +147,7 @@ async def _private_volumes(
             )
             labels = volume["Labels"] or {}
             is_ours = labels.get(PROJECT_LABEL) == inspected["Config"]["Labels"].get(PROJECT_LABEL)
-            is_anonymous = "com.docker.volume.anonymous" in labels and mount["Name"] not in _mount_sources(
+            is_anonymous = "com.docker.volume.anonymous" in labels and mount["Name"] not in mount_sources(
                 inspected
             )
             if len(users) > 1 or SHARED_LABEL in labels:
@@ -86,13 +164,6 @@ async def _private_volumes(
                 Outcome(-1, f"{name} cannot lose its files in {place}: {reason}{advice}")
             )
     return volumes
-
-
-def _mount_sources(inspected: Any) -> set[str]:
-    """Return the volume names and host paths that a container was explicitly configured to mount."""
-    host = inspected["HostConfig"]
-    binds = {bind.partition(":")[0] for bind in host.get("Binds") or ()}
-    return binds | {mount.get("Source", "") for mount in host.get("Mounts") or ()}
 
 
 def _create_request_body(inspected: Any) -> dict[str, Any]:

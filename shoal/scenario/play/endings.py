@@ -1,0 +1,32 @@
+"""Builds the results of the runs that end before their timeline: a failed set-up, and a survey."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from shoal.scenario.play.deployment import DeploymentResult
+from shoal.scenario.play.run import Run
+from shoal.scenario.results.output_excerpt import last_lines_of_each
+from shoal.scenario.results.result import SET_UP, Result
+from shoal.scenario.survey.inspection import survey_deployment
+
+LOG_LINES = 8
+"""How many lines of each container show why a system has not started."""
+
+
+async def result_of_failed_set_up(run: Run, deployment: DeploymentResult) -> Result:
+    """Return the result of a run whose system has not started, with the end of each container's log."""
+    run.stalls.check_machine_overload()
+    run.log.fail_run("step", SET_UP, deployment.problem, deployment.facts)
+    result = await run.check_and_build_result(is_cut=True)
+    logs = last_lines_of_each((await run.testbed.read_container_output()).lines, LOG_LINES)
+    return replace(result, has_failed_set_up=True, printed=logs)
+
+
+async def result_of_survey(run: Run) -> Result:
+    """Return a result that has only the stores of the deployment, and the end of each container's log."""
+    survey = await survey_deployment(run.testbed, run.docker, run.log.log_progress)
+    logs = last_lines_of_each((await run.testbed.read_container_output()).lines, LOG_LINES)
+    return Result(
+        title=run.scenario.title, world=run.testbed.world, seed=run.seed, survey=survey, printed=logs
+    )

@@ -1,0 +1,35 @@
+"""Defines what a survey has found in a running Compose project."""
+
+from __future__ import annotations
+
+import msgspec
+
+
+class FoundStore(msgspec.Struct, frozen=True, kw_only=True):
+    """One cluster, or one single server. All names are those of containers."""
+
+    system: str
+    members: tuple[str, ...]
+    """The servers that hold its data."""
+    routers: tuple[str, ...] = ()
+    """The servers that take all requests of a sharded MongoDB."""
+    coordinators: tuple[str, ...] = ()
+    """The containers without data that take part in a failover, with the routers and proxies."""
+    proxies: dict[str, int] = {}
+    """The port of each proxy that leads to the primary."""
+    data: dict[str, tuple[str, ...]] = {}
+    """By Compose service: the folders for the scenario's `data`."""
+    failover_s: float = 0.0
+    """After how long the system takes a primary for dead; 0 if it has not said."""
+    problem: str = ""
+    """Why the ready client cannot use the store; "" if it has written to it."""
+
+
+class Survey(msgspec.Struct, frozen=True, kw_only=True):
+    """The stores of a project, and what else runs in it."""
+
+    stores: tuple[FoundStore, ...] = ()
+    others: tuple[str, ...] = ()
+    """The containers that belong to no store."""
+    untested: tuple[str, ...] = ()
+    """Sentences on the servers and proxies that no ready client can use."""

@@ -1,0 +1,1 @@
+"""Finds the stores in a running Compose project, and derives the scenario that searches them."""

@@ -1,0 +1,146 @@
+"""Tries each store of a project with its ready client, and finds its proxies and its data folders."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Collection, Sequence
+from pathlib import PurePosixPath
+
+from msgspec.structs import replace
+
+from shoal.machine import timeouts
+from shoal.scenario.docker.client import DockerClient, ok
+from shoal.scenario.docker.stores import WorkloadStore
+from shoal.scenario.ready.preparation import prepare_store
+from shoal.scenario.results.stores import DataPlace
+from shoal.scenario.results.survey import FoundStore, Survey
+from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.survey.servers import POLL_S, ServerFinder
+from shoal.scenario.worlds.testbed import StepFailed, Testbed
+
+STORE_S = 60.0
+"""How long a store may take to accept a write, once its project has stopped changing."""
+PROXY_S = 20.0
+"""How long a proxy may take to find the primary."""
+ROUNDS_MAX = 3
+FAILOVER_SETTINGS = {"patroni.ttl": 1.0, "cluster-node-timeout": 0.001, "electionTimeoutMillis": 0.001}
+"""The settings that say when a primary counts as dead, with their units in seconds."""
+SYSTEM_FOLDERS = ("/", "/etc", "/home", "/opt", "/run", "/usr", "/usr/local", "/var", "/var/lib")
+"""These hold too much else to become a data folder."""
+_ADDED = 1
+
+
+async def survey_deployment(testbed: Testbed, docker: DockerClient, say: Callable[[str], None]) -> Survey:
+    """Return the stores that run in a deployed Compose project. Raises Unsupported."""
+    finder = ServerFinder(testbed, docker, say)
+    inspector = _StoreInspector(finder, testbed, docker)
+    found = await finder.wait_for_stores()
+    for _ in range(ROUNDS_MAX):
+        stores = [await inspector.inspect(store) for store in found]
+        if (later := await finder.look()) == found:
+            break
+        found = await finder.wait_for_stores() or later  # a cluster has grown meanwhile
+    stores = [await inspector.with_proxies(store, stores) for store in stores]
+    placed = {name for store in stores for name in (*store.members, *store.coordinators)}
+    others = tuple(name for name in finder.names if name not in placed)
+    untested = [*inspector.untested, *(_why_untested(name, finder) for name in others)]
+    return Survey(stores=tuple(stores), others=others, untested=tuple(filter(None, untested)))
+
+
+def _why_untested(name: str, finder: ServerFinder) -> str:
+    """Say why a container that looks like a server belongs to no store; "" for any other container."""
+    if (answer := finder.servers.get(name)) is None:
+        systems = finder.systems_run_by(name)
+        return f"{name} runs {systems[0]}, which does not answer without TLS" if systems else ""
+    if answer.part == "no store":
+        return f"{name} runs NATS without JetStream, so it stores nothing"
+    return f"{name} answers as {answer.system}, but belongs to none of the stores"
+
+
+class _StoreInspector:
+    def __init__(self, finder: ServerFinder, testbed: Testbed, docker: DockerClient) -> None:
+        self._finder, self._testbed, self._docker = finder, testbed, docker
+        self.untested: list[str] = []
+
+    async def inspect(self, found: FoundStore) -> FoundStore:
+        """Write to a store, and add what its members have shown."""
+        spec = ScenarioTraffic(source=found.routers or found.members, system=found.system, model="set")
+        try:
+            store = await prepare_store(spec, self._testbed, self._docker, found.members, STORE_S)
+        except StepFailed as error:
+            return replace(found, problem=str(error))
+        data: dict[str, tuple[str, ...]] = {}
+        for place in (place for member in store.members.values() for place in member.places):
+            if place.storage != "memory":
+                service, folder = (
+                    self._docker.containers[place.container].service,
+                    await self._data_folder(place),
+                )
+                data[service] = tuple(sorted({*data.get(service, ()), folder}))
+        return replace(found, data=data, failover_s=max(found.failover_s, _failover_s(store)))
+
+    async def with_proxies(self, found: FoundStore, stores: Sequence[FoundStore]) -> FoundStore:
+        """Add the containers through which a write reaches a store."""
+        placed = {name for store in stores for name in (*store.members, *store.coordinators)}
+        for name in [] if found.problem else [name for name in self._finder.names if name not in placed]:
+            if not await self._may_be_proxy(name, found):
+                continue
+            spec = ScenarioTraffic(source=(name,), to=name, system=found.system, model="set")
+            try:
+                store = await prepare_store(spec, self._testbed, self._docker, found.members, PROXY_S)
+            except StepFailed as error:
+                self.untested.append(f"no client writes through {name}, because {error}")
+                found = replace(found, coordinators=(*found.coordinators, name))
+                continue
+            if store.members:
+                proxies = found.proxies | {name: store.ports[name]}
+                found = replace(found, coordinators=(*found.coordinators, name), proxies=proxies)
+        return found
+
+    async def _may_be_proxy(self, name: str, store: FoundStore) -> bool:
+        """Return whether a container speaks a store's protocol. A proxy does so only once it has a server."""
+        finder = self._finder
+        if answer := finder.servers.get(name):
+            return answer.part == "proxy" and answer.system == store.system
+        calls_store = any(caller == name and callee in store.members for caller, callee in finder.calls)
+        deadline = timeouts.Deadline(PROXY_S)
+        while finder.containers[name].ports and not finder.systems_run_by(name):
+            if await finder.speaks(name, store.system):
+                return True
+            if deadline.is_over() or not calls_store:
+                break
+            await self._testbed.sleep_until(self._testbed.now() + POLL_S)
+        return False
+
+    async def _data_folder(self, place: DataPlace) -> str:
+        if place.storage != "container":
+            return place.mount_point
+        answer = await self._docker.send_container_request(place.container, "GET", "/changes")
+        changes = json.loads(answer.text) or () if ok(answer) else ()
+        return folder_for_volume(
+            place.folder, {change["Path"] for change in changes if change["Kind"] == _ADDED}
+        )
+
+
+def folder_for_volume(folder: str, added: Collection[str]) -> str:
+    """Return where a volume can hold a data folder. ``added`` are the paths that the image does not have.
+
+    That is the nearest folder of the image, whose owner the volume takes over. A volume at a new path would
+    belong to root, and its server could neither create nor remove it.
+    """
+    path = PurePosixPath(folder)
+    while str(path) in added and str(path.parent) not in SYSTEM_FOLDERS:
+        path = path.parent
+    return str(path)
+
+
+def _failover_s(store: WorkloadStore) -> float:
+    times_s = [
+        int(value) * FAILOVER_SETTINGS[name]
+        for member in store.members.values()
+        for name, value in member.settings.items()
+        if name in FAILOVER_SETTINGS
+        and value.isdecimal()
+        and (store.shards or name != "cluster-node-timeout")
+    ]
+    return max(times_s, default=0.0)
