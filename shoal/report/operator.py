@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import itertools
+import math
 from collections.abc import Sequence
 
 from shoal.judge.values import counted
@@ -13,6 +15,8 @@ from shoal.scenario.results.stores import Failover, StoreResult, join_names
 from shoal.scenario.results.workload_result import WorkloadResult
 
 FAULTS_NAMED = 3
+LAG_S = 1.0
+"""A write this soon before a fault may not have reached a replica."""
 _PRIMARY_WORDS = {
     "redis": "master",
     "postgres": "primary",
@@ -63,30 +67,50 @@ def _loss_of(workload: WorkloadResult, result: Result) -> Finding | None:
 
 
 def _describe_loss(workload: WorkloadResult, store: StoreResult, harm: Harm, result: Result) -> list[str]:
-    faults = _faults_of(harm, result)
     writes = counted(workload.confirmed, "confirmed write")
     lost = f"{workload.lost:,} of {writes} {'was' if workload.lost == 1 else 'were'} gone"
+    faults = _faults_of_deposed_primary(workload, store, result) or _faults_of(harm, result)
     if not faults:
-        return [f"With no fault in that time, {lost}."]
-    failover = _failover_during(store, faults, harm)
+        return [f"Without any fault, {lost}."]
+    failover = _failover_during(store, faults)
     change = f"{failover.new} became {_PRIMARY_WORDS.get(store.system, 'leader')}, and " if failover else ""
     occasions = {_occasion_of(fault) for fault in faults} | ({"failover"} if failover else set())
-    hit = {name for fault in faults for effect in fault.effects for name in effect.targets}
+    hit = {name for fault in faults for name in _targets_of(fault)}
     return [f"After {_describe_faults(faults)}, {change}{lost}.", *remedies_for(store, occasions, hit)]
 
 
+def _faults_of_deposed_primary(workload: WorkloadResult, store: StoreResult, result: Result) -> list[Suspect]:
+    """Return the faults that had taken a primary away when the first lost write was confirmed.
+
+    Such a write vanishes only later, when that member rejoins. No fault need be in force by then.
+    """
+    first_s = min((write.ended for write in workload.operations if write.is_lost), default=-math.inf)
+    faults = [fault for fault in suspects_of(result) if fault.began - LAG_S <= first_s <= fault.ended]
+    return [fault for fault in faults if not fault.is_destructive and _failover_during(store, [fault])]
+
+
 def _faults_of(harm: Harm, result: Result) -> list[Suspect]:
-    """Return the fault that is known to have done some harm, or else all that were in force at its time."""
+    """Return the known cause of some harm, or the faults in its time, or else the last fault before it."""
     faults = suspects_of(result)
     known = [fault for fault in faults if not set(fault.steps).isdisjoint(harm.steps)]
-    return known or [fault for fault in faults if fault.overlaps(harm)]
+    earlier = [fault for fault in faults if fault.began <= harm.until]
+    return known or [fault for fault in faults if fault.overlaps(harm)] or earlier[-1:]
 
 
-def _failover_during(store: StoreResult, faults: Sequence[Suspect], harm: Harm) -> Failover | None:
-    during = (
-        change for change in store.failovers if faults[0].began <= change.at and change.since <= harm.until
-    )
-    return next(during, None)
+def _failover_during(store: StoreResult, faults: Sequence[Suspect]) -> Failover | None:
+    """Return the first failover whose old primary one of these faults had taken away."""
+    for failover, fault in itertools.product(store.failovers, faults):
+        if (
+            failover.old in _targets_of(fault)
+            and fault.began <= failover.at
+            and failover.since <= fault.ended
+        ):
+            return failover
+    return None
+
+
+def _targets_of(fault: Suspect) -> list[str]:
+    return [name for effect in fault.effects for name in effect.targets]
 
 
 def _occasion_of(fault: Suspect) -> Occasion:
@@ -102,7 +126,7 @@ def _describe_faults(faults: Sequence[Suspect]) -> str:
 
 def _describe_fault(fault: Suspect) -> str:
     """Return a clause such as "r1 was cut off for 9 s"."""
-    first, names = fault.effects[0], [name for effect in fault.effects for name in effect.targets]
+    first, names = fault.effects[0], _targets_of(fault)
     if not names:
         return f'there was the fault "{first.what}"'
     clause = f"{join_names(names)} {'were' if names[1:] else 'was'} {first.happened}"

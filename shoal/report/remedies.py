@@ -89,10 +89,13 @@ def _mysql(settings: Settings, occasions: Collection[str]) -> Iterator[str]:
 
 def _mongodb(settings: Settings, occasions: Collection[str]) -> Iterator[str]:
     consistency = settings["consistency"]
+    waits_for_minority = consistency == "local" or (
+        consistency == "default" and settings.get("w", "majority") != "majority"
+    )
     if settings.get("replica set") == "":
         if _has_crash(occasions) and consistency != "linearizable":
             yield "MongoDB documents this loss for writes that skip the journal: write with `j: true`."
-    elif consistency == "local" or (consistency == "default" and settings.get("w", "majority") != "majority"):
+    elif waits_for_minority and (_has_crash(occasions) or "failover" in occasions):
         yield (
             "MongoDB documents this loss for a write concern below the majority: "
             "write with `w: majority`, or make that the default with `setDefaultRWConcern`."

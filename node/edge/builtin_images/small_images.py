@@ -193,7 +193,8 @@ def _redis_recipe(packages: DebianPackageCache) -> SmallImageRecipe:
 
 
 def _write_redis_files(folder: Path) -> None:
-    (folder / "usr/bin/redis-check-aof").symlink_to("redis-server")  # one program, which looks at its name
+    for name in ("redis-check-aof", "redis-sentinel"):  # one program, which looks at its name
+        (folder / "usr/bin" / name).symlink_to("redis-server")
     (folder / "data").mkdir(exist_ok=True)
     write_executable(folder / "usr/bin/docker-entrypoint.sh", REDIS_ENTRYPOINT)
 

@@ -162,7 +162,7 @@ async def play_on_testbed(
         notes = list(project.multi_host_notes(scenario))
         scenario, start = (
             project.add_networks_and_client_container(scenario),
-            running.build_and_start_services,
+            running.start_for(scenario),
         )
     check_machines_fit_scenario(testbed.hosts, scenario, project)
     result = await timeline(scenario).play(project=start)

@@ -192,7 +192,7 @@ async def _deploy(
     running = ComposeProjectRunner(project, testbed, output.log, output.warn_once)
     testbed.undo_first.append(running.compose_down)
     return await deploy(
-        project.add_networks_and_client_container(scenario), testbed, docker, running.build_and_start_services
+        project.add_networks_and_client_container(scenario), testbed, docker, running.start_for(scenario)
     )
 
 

@@ -46,6 +46,7 @@ def deployment_only_scenario(scenario: Scenario) -> Scenario:
     keys = {key: getattr(scenario, key) for key in DEPLOYED_KEYS}
     if ready := tuple(spec.for_deployment() for spec in scenario.traffic if spec.system):
         keys |= {"traffic": ready, "lasts": Seconds(1.0)}  # a workload without time is not valid
+        keys["may_stay_down"] = scenario.may_stay_down
     return Scenario(title="deployment", **keys)
 
 

@@ -23,9 +23,16 @@ async def result_of_failed_set_up(run: Run, deployment: DeploymentResult) -> Res
     return replace(result, has_failed_set_up=True, printed=logs)
 
 
-async def result_of_survey(run: Run) -> Result:
-    """Return a result that has only the stores of the deployment, and the end of each container's log."""
+async def result_of_survey(run: Run, deployment: DeploymentResult) -> Result:
+    """Return a result that has only the stores of the deployment, and the end of each container's log.
+
+    A service that has failed to start is no obstacle, as long as the stores accept writes.
+    """
+    if deployment.problem and not any(placed.service for placed in run.docker.containers.values()):
+        return await result_of_failed_set_up(run, deployment)
     survey = await survey_deployment(run.testbed, run.docker, run.log.log_progress)
+    if deployment.problem and (not survey.stores or any(store.problem for store in survey.stores)):
+        return await result_of_failed_set_up(run, deployment)
     logs = last_lines_of_each((await run.testbed.read_container_output()).lines, LOG_LINES)
     return Result(
         title=run.scenario.title, world=run.testbed.world, seed=run.seed, survey=survey, printed=logs

@@ -112,10 +112,10 @@ class TimelinePlayer:
         try:
             deployment = self._deployment or await deploy(self._scenario, self._testbed, run.docker, project)
             self._testbed.start_scenario_clock()
+            if ScenarioWithChangedFaults.from_scenario(self._scenario).surveys:
+                return await result_of_survey(run, deployment)
             if deployment.problem:
                 return await result_of_failed_set_up(run, deployment)
-            if ScenarioWithChangedFaults.from_scenario(self._scenario).surveys:
-                return await result_of_survey(run)
             is_whole = await self._play_until(until)
         except asyncio.CancelledError:
             if self._on_interrupt is not None:

@@ -12,7 +12,7 @@ from shoal.machine import timeouts
 from shoal.scenario.docker.client import DockerClient, ok
 from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.ready.preparation import prepare_store
-from shoal.scenario.results.stores import DataPlace
+from shoal.scenario.results.stores import DataPlace, join_names
 from shoal.scenario.results.survey import FoundStore, Survey
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.survey.servers import POLL_S, ServerFinder
@@ -40,6 +40,7 @@ async def survey_deployment(testbed: Testbed, docker: DockerClient, say: Callabl
         if (later := await finder.look()) == found:
             break
         found = await finder.wait_for_stores() or later  # a cluster has grown meanwhile
+    stores = [_with_silent_servers(store, finder) for store in stores]
     stores = [await inspector.with_proxies(store, stores) for store in stores]
     placed = {name for store in stores for name in (*store.members, *store.coordinators)}
     others = tuple(name for name in finder.names if name not in placed)
@@ -47,11 +48,24 @@ async def survey_deployment(testbed: Testbed, docker: DockerClient, say: Callabl
     return Survey(stores=tuple(stores), others=others, untested=tuple(filter(None, untested)))
 
 
+def _with_silent_servers(store: FoundStore, finder: ServerFinder) -> FoundStore:
+    """Add the servers that have not come up. A search of the others would not test the cluster."""
+    silent = [
+        name
+        for name, system in finder.expected.items()
+        if system == store.system and name not in finder.servers
+    ]
+    if not silent:
+        return store
+    problem = f"{store.system} does not answer in {join_names(silent)}: look at the logs"
+    return replace(store, members=tuple(sorted((*store.members, *silent))), problem=store.problem or problem)
+
+
 def _why_untested(name: str, finder: ServerFinder) -> str:
     """Say why a container that looks like a server belongs to no store; "" for any other container."""
     if (answer := finder.servers.get(name)) is None:
-        systems = finder.systems_run_by(name)
-        return f"{name} runs {systems[0]}, which does not answer without TLS" if systems else ""
+        system = finder.expected.get(name)
+        return f"{name} runs {system}, which does not answer without TLS, or not at all" if system else ""
     if answer.part == "no store":
         return f"{name} runs NATS without JetStream, so it stores nothing"
     return f"{name} answers as {answer.system}, but belongs to none of the stores"

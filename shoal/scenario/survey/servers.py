@@ -40,6 +40,8 @@ class ServerFinder:
         self.servers: dict[str, Answer] = {}
         self.calls: set[tuple[str, str]] = set()
         """Each (caller, callee)."""
+        self.expected: dict[str, str] = {}
+        """The system of each container that has run a server's program, or Patroni."""
         self._attempts: Counter[tuple[str, int]] = Counter()
 
     async def wait_for_stores(self) -> list[FoundStore]:
@@ -89,18 +91,19 @@ class ServerFinder:
 
     async def _ask_container(self, name: str) -> None:
         container, answer = self.containers[name], None
-        if not container.processes:  # a job may have run a server for a moment
+        if not container.processes:  # it has exited
             self.servers.pop(name, None)
             return
         systems = self.systems_run_by(name)
-        for (
-            system
-        ) in systems:  # asked each time, since a member of MongoDB learns only later that it is an arbiter
+        if systems or ports_of_patroni(container):
+            self.expected[name] = "postgres" if ports_of_patroni(container) else systems[0]
+        # Known servers are asked each time, because MongoDB learns only later that it is an arbiter.
+        for system in systems:
             for port in [port for port in ports_to_try(system, container) if port in container.ports]:
                 answer = answer or await self._ask_port(name, port, [system])
         if answer and _runs_sentinel(container):  # with a password, it does not tell its role
             answer = answer._replace(part="coordinator")
-        if not systems and name not in self.servers and not ports_of_patroni(container):
+        if name not in self.expected and name not in self.servers:
             answer = await self._ask_unknown_program(name)
         if answer and answer != self.servers.get(name):
             self.servers[name] = answer
@@ -119,12 +122,10 @@ class ServerFinder:
 
     def _may_be_incomplete(self, stores: Sequence[FoundStore]) -> bool:
         """Return whether a server may still start, or join a cluster."""
-        for name, container in self.containers.items():
-            is_due = (
-                bool(self.systems_run_by(name) or ports_of_patroni(container)) and name not in self.servers
-            )
-            if is_due or (container.processes and not container.ports):
-                return True
+        if self.expected.keys() - self.servers.keys():
+            return True
+        if any(container.processes and not container.ports for container in self.containers.values()):
+            return True
         placed = {name for store in stores for name in (*store.members, *store.coordinators)}
         has_stray = any(
             answer.part in ("coordinator", "router") and name not in placed

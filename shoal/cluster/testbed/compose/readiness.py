@@ -50,11 +50,18 @@ def raise_if_startup_failed(name: str, state: Mapping[str, Any], restarts: int, 
 
 
 async def wait_for_container(
-    docker: DockerClient, name: str, log: Callable[[str], None], *, ends: bool, is_patient: bool
+    docker: DockerClient,
+    name: str,
+    log: Callable[[str], None],
+    *,
+    ends: bool,
+    is_patient: bool,
+    needs_health: bool = True,
 ) -> None:
     """Wait until a container is ready, or with ``ends`` until it has ended. Raises ProjectStartFailed.
 
-    With ``is_patient``, it may be unhealthy for UNHEALTHY_S.
+    With ``is_patient``, it may be unhealthy for UNHEALTHY_S. Without ``needs_health``, its health check is
+    ignored.
     """
     begun = changed = timeouts.now()
     started, logged = "", set[bool]()
@@ -65,6 +72,8 @@ async def wait_for_container(
         state, restarts = shown["State"], shown["RestartCount"]
         if state["StartedAt"] != started:
             started, changed = state["StartedAt"], now
+        if not needs_health:
+            state.pop("Health", None)
         status = container_health_or_status(state)
         if status == "exited" and not state["ExitCode"]:
             docker.containers[name].expected = False

@@ -9,6 +9,7 @@ import subprocess
 import warnings
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -46,6 +47,8 @@ from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.compose.service_facts import COMPLETED, ServiceFacts
 from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.commands import last_line
+from shoal.scenario.docker.set_up import StartProject
+from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import Unsupported, request_failure
 
@@ -148,11 +151,27 @@ class ComposeProjectRunner:
         services = self._file["services"] | dict(services or {})
         return json.dumps(self._file | {"services": services, "volumes": self._volumes[node]})
 
+    def start_for(self, scenario: Scenario) -> StartProject:
+        """Return the function that starts the project of a scenario.
+
+        Ready clients wait until their store accepts a write. So unless `setup` comes first, the stores need
+        not pass their health checks, and the services that may stay down need not come up.
+        """
+        if scenario.setup or not any(traffic.system for traffic in scenario.traffic):
+            return self.build_and_start_services
+        excused = scenario.may_stay_down
+        return partial(
+            self.build_and_start_services,
+            may_fail=() if isinstance(excused, bool) else excused,
+            needs_health=False,
+        )
+
     async def build_and_start_services(
-        self, docker: DockerClient, may_fail: str | Collection[str] = ""
+        self, docker: DockerClient, may_fail: str | Collection[str] = "", *, needs_health: bool = True
     ) -> None:
         """Build and start all services, and wait until all but those in ``may_fail`` are healthy.
 
+        Without ``needs_health``, it is enough that they run, except where `depends_on` says otherwise.
         Raises StepFailed and Unsupported.
         """
         project = self.project
@@ -172,7 +191,7 @@ class ComposeProjectRunner:
             unchecked = [may_fail] if isinstance(may_fail, str) else may_fail
             for name in project.services_in_dependency_order:
                 if name not in unchecked:
-                    await self.wait_for_service(docker, name, ends=False)
+                    await self.wait_for_service(docker, name, ends=False, needs_health=needs_health)
 
     @contextmanager
     def excusing_own_trouble(self) -> Iterator[None]:
@@ -324,11 +343,18 @@ class ComposeProjectRunner:
             docker.containers[name] = self.project.make_tracked_container(service, container)
             await self._reject_substituted_image(docker, name, node)
 
-    async def wait_for_service(self, docker: DockerClient, service: str, *, ends: bool) -> None:
+    async def wait_for_service(
+        self, docker: DockerClient, service: str, *, ends: bool, needs_health: bool = True
+    ) -> None:
         """Wait until a service is ready, or with ``ends`` until it has ended. Raises StepFailed."""
         for name in self.project.containers_of(service):
             await wait_for_container(
-                docker, name, self._log, ends=ends, is_patient=self._testbed.is_disposable
+                docker,
+                name,
+                self._log,
+                ends=ends,
+                is_patient=self._testbed.is_disposable,
+                needs_health=needs_health,
             )
 
     async def make_idle(self, docker: DockerClient, service: str) -> None:

@@ -17,6 +17,7 @@ from shoal.scenario.ready.connection import ServerConnection
 from shoal.scenario.workload.kept import export_for_jepsen, judge_saved_run
 from tests.tools.known_truth.replies.cases import FOR_GOOD, GARBLED, PAIRS, WRONG_VALUES, Case, drawn
 from tests.tools.known_truth.replies.play import CONVERSATIONS, SERVERS, World, cuts, played
+from tests.tools.known_truth.replies.store import Connection
 from tests.tools.known_truth.replies.text_servers import Consul, Etcd, Nats, Redis
 
 CUT_PAIRS = [(system, model) for system, model in PAIRS if model in CONVERSATIONS]
@@ -24,6 +25,9 @@ CUT_PAIRS = [(system, model) for system, model in PAIRS if model in CONVERSATION
 
 def sentences(result):
     return [finding.sentence for finding in result.verdict.findings]
+
+
+MASTER, REPLICA = b"*1\r\n$6\r\nmaster\r\n", b"*1\r\n$5\r\nslave\r\n"
 
 
 def call(system, work, model="register", **options):
@@ -150,7 +154,7 @@ def test_a_value_of_the_wrong_form_is_shown(monkeypatch, system, model, old, new
 
 
 def test_a_dequeued_value_counts_although_no_replica_acknowledges(monkeypatch):
-    replies = itertools.chain([b"+OK\r\n", b"$1\r\n7\r\n:0\r\n"], itertools.repeat(b""))
+    replies = itertools.chain([b"+OK\r\n", MASTER, b"$1\r\n7\r\n%s:0\r\n" % MASTER], itertools.repeat(b""))
     monkeypatch.setattr(Redis, "answer", lambda self: next(replies) if self.input.read1() else self.take(1))
     result = call("redis", read, "queue", consistency="wait")
     assert (result.outcome, result.numbers_read) == (Outcome.UNKNOWN, (7,))
@@ -175,7 +179,8 @@ def test_a_table_is_found_although_the_driver_converts_no_value(system):
 
 def test_redis_takes_no_name_whose_data_have_outlived_its_key(monkeypatch):
     def answer(self):
-        return b":%d\r\n" % (b"store:0" in (self.input.read1() or self.take(1)))
+        request = self.input.read1() or self.take(1)
+        return b"-ERR no cluster\r\n" if b"CLUSTER" in request else b":%d\r\n" % (b"store:0" in request)
 
     monkeypatch.setattr(Redis, "answer", answer)
     assert call("redis", lambda session: (session.has_store("store"), session.has_store("new"))).value == (
@@ -204,6 +209,31 @@ def test_a_cut_that_the_driver_overlooks_is_a_broken_connection(monkeypatch, sys
     [(b"-OOM full\r\n", Outcome.FAILED), (b"-ERR no\r\n", Outcome.UNKNOWN), (b":", Outcome.UNKNOWN)],
 )
 def test_a_write_has_failed_only_if_the_server_says_so(monkeypatch, reply, outcome):
-    script(monkeypatch, Redis, b":1", reply, closes=True)
+    script(monkeypatch, Redis, b":1", reply, closes=not reply.endswith(b"\n"))
     result = call("redis", lambda session: session.write("store", 0, Request("add", 1)), "set")
     assert (result.outcome, result.is_unexpected) == (outcome, False)
+
+
+@pytest.mark.parametrize(
+    ("replies", "outcome"),
+    [
+        ([REPLICA], Outcome.FAILED),
+        ([MASTER, b":1\r\n" + REPLICA], Outcome.UNKNOWN),
+        ([MASTER, b":1\r\n" + MASTER], Outcome.OK),
+        ([b"-NOPERM not you\r\n", b":1\r\n"], Outcome.OK),
+    ],
+)
+def test_redis_confirms_no_write_that_a_replica_would_accept(monkeypatch, replies, outcome):
+    left = iter([b"+OK\r\n", *replies])
+    monkeypatch.setattr(Redis, "answer", lambda self: next(left) if self.input.read1() else self.take(1))
+    assert (
+        call("redis", lambda session: session.write("store", 0, Request("add", 1)), "set").outcome is outcome
+    )
+
+
+@pytest.mark.parametrize("system", ["nats", "zookeeper"])
+def test_a_value_that_is_listed_but_cannot_be_fetched_is_lost(monkeypatch, system):
+    monkeypatch.setattr(
+        Connection, "fetch_element", lambda _, element: [] if element == 1 else [b"%d" % element]
+    )
+    assert played(Case(system, "set")).result.lost == 1

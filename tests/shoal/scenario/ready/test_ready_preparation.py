@@ -8,6 +8,7 @@ import json
 import tarfile
 import time
 from dataclasses import astuple, dataclass, field
+from functools import partial
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
@@ -18,11 +19,11 @@ from shoal.guest.messages import KernelStatus, Played
 from shoal.guest.outcome import result_of
 from shoal.machine.timeouts import LoadAdjustedClock
 from shoal.masking.known import known_secrets
-from shoal.scenario.ready import connection, preparation
-from shoal.scenario.ready.session import AccessDenied, LoginUnusable, NotPrimary
+from shoal.scenario.ready import access, connection, preparation
+from shoal.scenario.ready.session import AccessDenied, LoginUnusable, NotPrimary, Session
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.worlds.testbed import StepFailed
+from shoal.scenario.worlds.testbed import StepFailed, Unsupported
 from shoal.web.runs import RunRecording
 
 IN_FILE = "marmalade7"
@@ -97,16 +98,16 @@ class Cluster:
 
         async def call(work, _timeout_s):
             methods = {"has_store": has_store, "create_store": create_store, "describe_error": repr}
-            return connection._attempt(
-                work, SimpleNamespace(spec=spec, login=login, fault_errors=(), **methods)
-            )
+            session = SimpleNamespace(spec=spec, login=login, fault_errors=(), shards=(), **methods)
+            session.require_store = partial(Session.require_store, session)
+            return connection._attempt(work, session)
 
         return Mock(call=call)
 
 
 @pytest.fixture
 def cluster(monkeypatch):
-    monkeypatch.setattr(preparation, "ServerConnection", (cluster := Cluster()).connect)
+    monkeypatch.setattr(access, "ServerConnection", (cluster := Cluster()).connect)
     for name, seconds in {"START_S": 2.0, "DENIED_S": 0.0, "ARRIVAL_S": 0.0}.items():
         monkeypatch.setattr(preparation, name, seconds, raising=False)
     return cluster
@@ -215,7 +216,7 @@ def test_a_store_that_arrives_late_is_kept(cluster, monkeypatch):
     ("server", "said", "is_unknown"),
     [
         (Server(refusals=1), "mysql is not ready after 0 s", False),
-        (Server(errors=[preparation.Unsupported("too old")]), "too old", True),
+        (Server(errors=[Unsupported("too old")]), "too old", True),
         (Server(errors=[LoginUnusable("no such database")]), "or its `database`", True),
     ],
 )

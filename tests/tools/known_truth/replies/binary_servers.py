@@ -40,6 +40,9 @@ class Mongodb(Connection):
     def _execute(self, command: Any, document: Any) -> dict[str, Any]:
         if "distinct" in command:
             return {"values": [*map(_typed, self.read(0))]}
+        if "find" in command and not command["filter"]:
+            found = [{"_id": _typed(value)} for value in self.read(0)]
+            return {"cursor": {"id": bson.Int64(0), "ns": "shoal.store", "firstBatch": found}}
         if "find" in command:
             found = [{"v": _typed(value)} for value in self.read(command["filter"]["_id"])]
             return {"cursor": {"id": bson.Int64(0), "ns": "shoal.store", "firstBatch": found}}
@@ -84,7 +87,7 @@ class Zookeeper(Connection):
             names = self.read(0)
             return self._reply(struct.pack("!i", len(names)) + b"".join(map(_sized, names)))
         if kind == GET_DATA:
-            values = self.read(key)
+            values = self.fetch_element(key) if self.model == "set" else self.read(key)
             return self._reply(_sized(values[0]) + self.STATUS) if values else self._reply(b"", NO_NODE)
         if kind == CREATE:
             self.write(key, key)

@@ -126,6 +126,11 @@ class Connection:
                 values[place : place + 1] = [wrong and wrong.replace(b"N", right)]
             return values
 
+    def fetch_element(self, element: int) -> list[bytes | None]:
+        """Return the value of an element of the set that a client has seen listed, if it exists."""
+        with self.store.lock:
+            return [b"%d" % element] if element in self.store.data[0] else []
+
     def write(self, key: int, value: int, old: int | None = None) -> bool:
         """Do the model's write. Return False if the key does not have the value ``old``."""
         with self.store.lock:

@@ -23,6 +23,8 @@ class Redis(Connection):
         match words:
             case [b"AUTH" | b"SAVE", *_]:
                 return b"+OK\r\n"
+            case [b"CLUSTER", *_]:
+                return b"-ERR This instance has cluster support disabled\r\n"
             case [b"ROLE"]:
                 return b"*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n"
             case [b"LLEN" | b"WAIT", *_]:
@@ -102,6 +104,8 @@ class Consul(_Http):
             return self.respond(self.write(int(key), int(body)))
         if not (values := self.read(int(key or 0))):
             return self.respond(b"", "404 Not Found")
+        if "recurse" in path:
+            return self.respond([{"Value": _base64(value) or None} for value in values])
         if self.model == "set":
             return self.respond([_name(f"{store}/", value) for value in values])
         return self.respond([{"Value": _base64(values[0]) or None, "ModifyIndex": 1}])
@@ -128,7 +132,8 @@ class Nats(Connection):
             names = [_name(f"{last}.", value) for value in self.read(0)] if self.model == "set" else []
             return {"state": {"subjects": dict.fromkeys(names, 1), "num_subjects": len(names)}}
         if ".MSG.GET." in subject:
-            if not (values := self.read(int(body["last_by_subj"].rpartition(".")[2]))):
+            key = int(body["last_by_subj"].rpartition(".")[2])
+            if not (values := self.fetch_element(key) if self.model == "set" else self.read(key)):
                 return {"error": {"err_code": 10037}}
             return {"message": {"seq": 1, **({"data": _base64(values[0])} if values[0] else {})}}
         self.write(int(last), body)
