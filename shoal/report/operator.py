@@ -57,7 +57,14 @@ def _describe_pass(result: Result) -> list[str]:
         if workload.store
         for note in workload.store.describe_unkept_data()
     )
-    return lines + [f"But {note}." for note in dict.fromkeys(unkept)]
+    lines += [f"But {note}." for note in dict.fromkeys(unkept)]
+    if coverage.restarted:
+        name, end = next(iter(coverage.restarted.items()))
+        lines.append(
+            f"Without a `restart:` policy, {join_names(sorted(coverage.restarted))} would have stayed down: "
+            f"{name} {end}."
+        )
+    return lines
 
 
 def _loss_of(workload: WorkloadResult, result: Result) -> Finding | None:

@@ -7,7 +7,7 @@ networks. One more container, `client`, is in all networks: it has ping and wget
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 from shoal.scenario.compose import deploy
@@ -40,14 +40,16 @@ class DeployableComposeProject(ComposeProjectOnHosts):
     @classmethod
     def from_compose_model(cls, model: Mapping[str, Any], scenario: Scenario) -> DeployableComposeProject:
         """Create the project from its Compose configuration and a scenario's hosts and data folders."""
-        model = with_services_enabled(model, scenario.idle)
+        model = _with_restarts_on_failure(
+            with_services_enabled(model, scenario.idle), scenario.restart_on_failure
+        )
         return cls(model, scenario.place, nodes=node_names(scenario), data=scenario.data, idle=scenario.idle)
 
     def find_scenario_errors(self, scenario: Scenario) -> Iterator[Problem]:
         """Validate a scenario against this Compose project, and yield (path, message) for each error."""
-        for name in self.idle:
-            if name not in self.model["services"]:
-                yield ("idle",), f'there is no service "{name}": name a service of the Compose project'
+        for key, names in {"idle": self.idle, "restart_on_failure": scenario.restart_on_failure}.items():
+            for name in (name for name in names if name not in self.model["services"]):
+                yield (key,), f'there is no service "{name}": name a service of the Compose project'
         yield from project_problems(self, scenario)
 
     def multi_host_notes(self, scenario: Scenario) -> Iterator[str]:
@@ -137,3 +139,13 @@ def _hosts_of_services_to_colocate(
     if tie.needs_bridges:
         return {*project.hosts_with_containers(scenario)}
     return {host for name in tie.services for host in project.hosts_of(name)}
+
+
+def _with_restarts_on_failure(model: Mapping[str, Any], names: Collection[str]) -> Mapping[str, Any]:
+    """Give these services `restart: on-failure`, unless they have a restart policy."""
+    services = dict(model["services"])
+    for name, service in model["services"].items():
+        has_policy = service.get("restart", "no") != "no" or "restart_policy" in service.get("deploy", {})
+        if name in names and not has_policy:
+            services[name] = {**service, "restart": "on-failure"}
+    return {**model, "services": services}

@@ -11,6 +11,7 @@ from typing import get_args
 from shoal.node.chaos.faults import Direction
 from shoal.node.disk_faults.crash_points import MOMENTS, SITES_MAX
 from shoal.node.errors import NodeError
+from shoal.scenario.automatic.crashes import is_error_exit
 from shoal.scenario.faults.record import Fault
 from shoal.scenario.models.base import confirmed_writes
 from shoal.scenario.play.run import Run
@@ -65,7 +66,20 @@ async def measure_coverage(run: Run, result: Result) -> Coverage | None:
         replacements=under_load["replace"],
         coordinator_faults=under_load["of coordinators"],
         confirmed=sum(workload.confirmed for workload in result.workloads),
+        restarted=await _exits_that_needed_restart(run),
     )
+
+
+async def _exits_that_needed_restart(run: Run) -> dict[str, str]:
+    """Describe the first exit with an error of each container that `restart_on_failure` lists."""
+    if not (listed := run.scenario.restart_on_failure):
+        return {}
+    facts, exits = await run.automatic.read_facts(), {}
+    for name, program in facts.programs.items():
+        errors = [end for end in program.exits if is_error_exit(facts, program, end)]
+        if errors and program.is_listed_in(listed):
+            exits[name] = f"{errors[0]} (seed {run.seed})"
+    return exits
 
 
 def _faults_under_load(result: Result, faults: Sequence[Fault], coordinators: frozenset[str]) -> Counter[str]:

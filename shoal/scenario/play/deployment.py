@@ -19,6 +19,7 @@ DEPLOYED_KEYS = (
     *SITE_KEYS,
     "compose",
     "place",
+    "restart_on_failure",
     "data",
     "networks",
     "containers",

@@ -26,7 +26,7 @@ async def result_of_failed_set_up(run: Run, deployment: DeploymentResult) -> Res
 async def result_of_survey(run: Run, deployment: DeploymentResult) -> Result:
     """Return a result that has only the stores of the deployment, and the end of each container's log.
 
-    A service that has failed to start is no obstacle, as long as the stores accept writes.
+    Other services may have failed to start, as long as the stores accept writes.
     """
     if deployment.problem and not any(placed.service for placed in run.docker.containers.values()):
         return await result_of_failed_set_up(run, deployment)

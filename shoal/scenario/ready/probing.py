@@ -44,7 +44,7 @@ class PortProbe:
     def _exchange(self, request: bytes, is_whole: Callable[[bytes], bool]) -> bytes:
         reply, node = b"", self.docker.containers[self.container].node
         with socket.socket(socket.AF_UNIX) as tunnel, contextlib.suppress(OSError):  # silence is an answer
-            tunnel.settimeout(timeouts.HANG_S)
+            tunnel.settimeout(timeouts.HANG_S * timeouts.timeout_scale_factor())
             self.testbed.connect_tunnel(node, self.container, tunnel, "", self.port)
             tunnel.settimeout(ANSWER_S * timeouts.timeout_scale_factor())
             tunnel.sendall(request)

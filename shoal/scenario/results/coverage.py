@@ -42,6 +42,8 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
     coordinator_faults: int = 0
     confirmed: int = 0
     """The number of confirmed writes."""
+    restarted: dict[str, str] = {}
+    """For each container that needed `restart_on_failure`: how it exited first."""
 
     def __add__(self, other: Coverage) -> Coverage:
         seen, hit = _union(self.seen_points, other.seen_points), {*self.hit_points, *other.hit_points}
@@ -65,6 +67,7 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
             replacements=self.replacements + other.replacements,
             coordinator_faults=self.coordinator_faults + other.coordinator_faults,
             confirmed=self.confirmed + other.confirmed,
+            restarted=other.restarted | self.restarted,
         )
 
     def describe_faults_under_load(self) -> str:

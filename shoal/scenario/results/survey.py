@@ -31,5 +31,7 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
     stores: tuple[FoundStore, ...] = ()
     others: tuple[str, ...] = ()
     """The containers that belong to no store."""
+    never_restarted: tuple[str, ...] = ()
+    """The Compose services of the stores that have no restart policy."""
     untested: tuple[str, ...] = ()
     """Sentences on the servers and proxies that no ready client can use."""

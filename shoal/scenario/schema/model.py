@@ -323,6 +323,9 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     idle: tuple[str, ...] = ()
     """Compose services that start without their own program, even if they have a profile, so that `exec` can
     run tests there."""
+    restart_on_failure: tuple[str, ...] = ()
+    """Compose services that get `restart: on-failure` unless they have a restart policy. This stands in for
+    an operator who starts them again, and a pass names those that needed it."""
     variables: dict[str, tuple[str | int | float | bool, ...]] = {}
     """Values for the variables of the Compose file, from which the seed chooses."""
     data: dict[str, Folders] = {}

@@ -25,7 +25,8 @@ CONSISTENCIES = {"mongodb": "default"}
 def derive_scenario(survey: Survey, compose: str, *, has_data_folders: bool = True) -> Scenario:
     """Return a scenario for the project ``compose`` that looks for lost writes in all of its stores.
 
-    The other services are excused, because the verdict is about the stores.
+    The other services are excused, because the verdict is about the stores. A server may exit and be started
+    again: otherwise a search would end at the first one that starts before its peers, and find no lost write.
     """
     stores = survey.stores
     coordinators = tuple(dict.fromkeys(name for store in stores for name in store.coordinators))
@@ -48,6 +49,7 @@ def derive_scenario(survey: Survey, compose: str, *, has_data_folders: bool = Tr
             for service, folders in data.items()
             if has_data_folders
         },
+        restart_on_failure=survey.never_restarted,
         installed=True,
         traffic=tuple(workload for store in stores for workload in _workloads_of(store)),
         chaos=(chaos,),

@@ -20,7 +20,7 @@ from shoal.scenario.worlds.testbed import StepFailed, Testbed
 
 STORE_S = 60.0
 """How long a store may take to accept a write, once its project has stopped changing."""
-PROXY_S = 20.0
+PROXY_S = 25.0
 """How long a proxy may take to find the primary."""
 ROUNDS_MAX = 3
 FAILOVER_SETTINGS = {"patroni.ttl": 1.0, "cluster-node-timeout": 0.001, "electionTimeoutMillis": 0.001}
@@ -45,7 +45,20 @@ async def survey_deployment(testbed: Testbed, docker: DockerClient, say: Callabl
     placed = {name for store in stores for name in (*store.members, *store.coordinators)}
     others = tuple(name for name in finder.names if name not in placed)
     untested = [*inspector.untested, *(_why_untested(name, finder) for name in others)]
-    return Survey(stores=tuple(stores), others=others, untested=tuple(filter(None, untested)))
+    never_restarted = {
+        docker.containers[name].service for name in sorted(placed) if await _is_never_restarted(name, docker)
+    }
+    return Survey(
+        stores=tuple(stores),
+        others=others,
+        never_restarted=tuple(sorted(never_restarted)),
+        untested=tuple(filter(None, untested)),
+    )
+
+
+async def _is_never_restarted(name: str, docker: DockerClient) -> bool:
+    answer = await docker.send_container_request(name, "GET", "/json")
+    return ok(answer) and json.loads(answer.text)["HostConfig"]["RestartPolicy"]["Name"] in ("", "no")
 
 
 def _with_silent_servers(store: FoundStore, finder: ServerFinder) -> FoundStore:
@@ -116,7 +129,9 @@ class _StoreInspector:
         finder = self._finder
         if answer := finder.servers.get(name):
             return answer.part == "proxy" and answer.system == store.system
-        calls_store = any(caller == name and callee in store.members for caller, callee in finder.calls)
+        # A proxy may first have to learn the members from the coordinators.
+        parts = {*store.members, *store.coordinators}
+        calls_store = any(caller == name and callee in parts for caller, callee in finder.calls)
         deadline = timeouts.Deadline(PROXY_S)
         while finder.containers[name].ports and not finder.systems_run_by(name):
             if await finder.speaks(name, store.system):

@@ -21,7 +21,7 @@ from shoal.scenario.worlds.testbed import Testbed
 POLL_S = 1.0
 QUIET_S = 3.0
 """For how long nothing must change in a project that looks complete."""
-PATIENCE_S = 35.0
+LONG_QUIET_S = 35.0
 """Likewise while something may still come. Scripts that form a cluster often begin with `sleep 30`."""
 START_S = 240.0
 PORTS_MAX = 8
@@ -52,7 +52,7 @@ class ServerFinder:
             state = stores, [(bool(own.processes), own.ports) for own in self.containers.values()]
             if state != earlier:
                 earlier, quiet_since = state, timeouts.now()
-            needed_s = PATIENCE_S if self._may_be_incomplete(stores) else QUIET_S
+            needed_s = LONG_QUIET_S if self._may_be_incomplete(stores) else QUIET_S
             if timeouts.now() - quiet_since >= needed_s or deadline.is_over():
                 return stores
             await self._testbed.sleep_until(self._testbed.now() + POLL_S)

@@ -52,6 +52,8 @@ def problems(scenario: Scenario) -> Iterator[Problem]:
         yield ("nodes",), f"a scenario has 1 to {model.NODES_MAX} hosts, not {scenario.nodes}"
         return
     if not scenario.compose:  # else only Compose knows the names: see project.py
+        if scenario.restart_on_failure:
+            yield ("restart_on_failure",), "it names the services of a project: add compose"
         if scenario.place:
             yield ("place",), "it places the services of a project: add compose"
         yield from _UndefinedNameChecker(scenario).find_name_errors()
