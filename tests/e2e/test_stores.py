@@ -215,3 +215,22 @@ def test_a_project_without_a_store_is_sent_to_shoal_try(shoal, tmp_path):
     assert done.returncode == 2
     assert "try compose.yaml" in done.stderr
     assert [file.name for file in tmp_path.iterdir()] == ["compose.yaml"]
+
+
+@pytest.mark.long
+def test_a_store_passes_although_its_project_has_flaws_that_lose_no_write(shoal, fuse):
+    # Its second start fails, as that of a server whose peer is not up yet.
+    starts = f"echo >>/data/starts; [ $$(wc -l </data/starts) = 2 ] && exit 3; exec redis-server {DURABLE}"
+    services = {
+        "app": {"image": "redis", "command": ["sh", "-c", "exit 1"]},
+        "db": {
+            "image": "redis",
+            "command": ["sh", "-c", starts],
+            "volumes": ["kept:/data"],
+            "healthcheck": {"test": "exit 1", "interval": "1s", "retries": 1},
+        },
+    }
+    done = shoal("play", "compose.yaml", "--seeds", "2-2", services=services, volumes=["kept"])
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "restart_on_failure: [db]" in done.stderr
+    assert "Without a `restart:` policy, db would have stayed down: db exited with code 3" in done.stdout
