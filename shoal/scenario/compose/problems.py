@@ -74,7 +74,14 @@ def _validate_with_project_containers(
         for name, container in project.containers_of(service).items()
     }
     whole = replace(
-        whole, compose="", finding=None, variables={}, place={}, data={}, containers=own | whole.containers
+        whole,
+        compose="",
+        finding=None,
+        variables={},
+        place={},
+        restart_on_failure=(),
+        data={},
+        containers=own | whole.containers,
     )
     in_file = [
         number
