@@ -78,7 +78,12 @@ class ProjectSurvey:
         if not (problems := [store.problem for store in result.survey.stores if store.problem]):
             return file
         advice = f"If the cluster needs a command to form, add it as `setup` to {file}, and play that file"
-        unchecked = RUN_IS_COMPLETE.unchecked(*problems, advice)
+        if self.verb == "sim":
+            advice += (
+                ". If a script does not wait for its server, it can lose that race in the guest kernel: "
+                f'try "{self._command("play")}"'
+            )
+        unchecked = RUN_IS_COMPLETE.unchecked(problems[0], advice, *problems[1:])
         self._result = replace(result.with_further_outcome(unchecked), has_failed_set_up=True)
         return writer.run_and_write(self)
 

@@ -21,9 +21,10 @@ def ready_client_suggestions(scenario: Scenario, project: ComposeProjectOnHosts 
         for name, service in project.services_in_dependency_order.items():
             systems |= dict.fromkeys(project.containers_of(name), system_of(service))
     tested = {name for spec in scenario.traffic if spec.system for name in (*spec.source_containers, spec.to)}
+    coordinators = {name for chaos in scenario.chaos for name in chaos.coordinators}
     for system in sorted({*systems.values()} - {""}):
-        servers = [name for name in systems if systems[name] == system]
-        if tested.isdisjoint(servers):
+        servers = [name for name in systems if systems[name] == system and name not in coordinators]
+        if servers and tested.isdisjoint(servers):
             entry = f"{{system: {system}, model: set, from: [{', '.join(servers)}]}}"
             split = " (one entry for each cluster)" if len(servers) > 1 else ""
             yield f"Shoal has a ready client for {system}. To use it, add to traffic{split}: {entry}"

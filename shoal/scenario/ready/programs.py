@@ -37,6 +37,7 @@ DATA_FILES = {
     "zookeeper": r"(.*/version-2)/log\.[0-9a-f]+",
 }
 """Matches the open files that a server syncs before it confirms a write. The group is their data folder."""
+REDIS_BUS_OFFSET = 10_000
 WORKS_IN_DATA_FOLDER = ("postgres", "redis")
 """These servers change into their data folder. Redis has no file open there unless it appends to one."""
 
@@ -62,6 +63,8 @@ def ports_to_try(system: str, container: ContainerProcesses) -> list[int]:
     ports = sorted({port for process in servers for port in process.ports}) if servers else container.ports
     if usual in ports and servers:
         return [usual]
+    if system == "redis" and servers:  # each attempt at the cluster bus would leave a warning in the log
+        ports = [port for port in ports if port - REDIS_BUS_OFFSET not in ports]
     return sorted(ports, key=lambda port: port != usual) or [usual]
 
 
