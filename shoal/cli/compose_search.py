@@ -31,7 +31,7 @@ from shoal.scenario.survey.derivation import derive_scenario, describe_survey
 SEEDS = 10
 """One cycle of the common recipe's themes."""
 FIRST_SEED = 1
-"""This seed is about failovers, whereas seed 0 sweeps the crash points of single members."""
+"""This seed is about failovers, which lose writes more often than the power failures of seed 0."""
 SINGLE_RUN_OPTIONS = ("debug", "stop_at", "without", "replay", "trace")
 
 

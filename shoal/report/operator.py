@@ -81,9 +81,15 @@ def _describe_loss(workload: WorkloadResult, store: StoreResult, harm: Harm, res
         return [f"Without any fault, {lost}."]
     failover = _failover_during(store, faults)
     change = f"{failover.new} became {_PRIMARY_WORDS.get(store.system, 'leader')}, and " if failover else ""
-    occasions = {_occasion_of(fault) for fault in faults} | ({"failover"} if failover else set())
+    of_members = [fault for fault in faults if not {*_targets_of(fault)} <= _other_containers(store, result)]
+    occasions = {_occasion_of(fault) for fault in of_members} | ({"failover"} if failover else set())
     hit = {name for fault in faults for name in _targets_of(fault)}
     return [f"After {_describe_faults(faults)}, {change}{lost}.", *remedies_for(store, occasions, hit)]
+
+
+def _other_containers(store: StoreResult, result: Result) -> set[str]:
+    """Return the services that are no members. A fault's target can also be the host of a member."""
+    return {service.name for service in result.services} - {*store.members}
 
 
 def _faults_of_deposed_primary(workload: WorkloadResult, store: StoreResult, result: Result) -> list[Suspect]:

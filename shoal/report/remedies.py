@@ -83,7 +83,8 @@ def _mysql(settings: Settings, occasions: Collection[str]) -> Iterator[str]:
     if "power failure" in occasions and logs_lazily:
         yield f"This loss is documented for `sync_binlog={settings['sync_binlog']}`: set it to 1."
     semi_sync = (settings.get(f"rpl_semi_sync_{role}_enabled") for role in ("master", "source"))
-    if "failover" in occasions and flushing and "ON" not in semi_sync:
+    is_group = bool(settings.get("group_replication_group_name"))
+    if "failover" in occasions and flushing and "ON" not in semi_sync and not is_group:
         yield "This loss is documented for asynchronous replication: turn on semisynchronous replication."
 
 
@@ -103,12 +104,12 @@ def _mongodb(settings: Settings, occasions: Collection[str]) -> Iterator[str]:
 
 
 def _nats(settings: Settings, occasions: Collection[str]) -> Iterator[str]:
-    if _has_crash(occasions) and (interval := settings.get("sync_interval", "2m")) != "always":
+    if "power failure" in occasions and (interval := settings.get("sync_interval", "2m")) != "always":
         yield f"NATS documents that JetStream syncs only every {interval}: set `sync_interval: always`."
 
 
 def _etcd(settings: Settings, occasions: Collection[str]) -> Iterator[str]:
-    if _has_crash(occasions) and "unsafe-no-fsync" in settings:
+    if "power failure" in occasions and "unsafe-no-fsync" in settings:
         yield "etcd documents this loss for `--unsafe-no-fsync`: remove that option."
 
 

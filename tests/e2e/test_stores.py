@@ -222,7 +222,7 @@ def test_a_store_passes_although_its_project_has_flaws_that_lose_no_write(shoal,
     # Its second start fails, as that of a server whose peer is not up yet.
     starts = f"echo >>/data/starts; [ $$(wc -l </data/starts) = 2 ] && exit 3; exec redis-server {DURABLE}"
     services = {
-        "app": {"image": "redis", "command": ["sh", "-c", "exit 1"]},
+        "app": {"image": "alpine", "command": ["sh", "-c", "exit 1"]},
         "db": {
             "image": "redis",
             "command": ["sh", "-c", starts],
@@ -234,3 +234,27 @@ def test_a_store_passes_although_its_project_has_flaws_that_lose_no_write(shoal,
     assert done.returncode == 0, done.stdout + done.stderr
     assert "restart_on_failure: [db]" in done.stderr
     assert "Without a `restart:` policy, db would have stayed down: db exited with code 3" in done.stdout
+
+
+@pytest.mark.long
+def test_a_cluster_with_a_member_that_does_not_start_does_not_pass(shoal):
+    broken = {"image": "redis", "command": "redis-server --replicaof r1 7001 --no-such-option"}
+    done = shoal("play", "compose.yaml", services={"r1": SENTINELS["r1"], "r2": broken})
+    assert done.returncode in (1, 3), done.stdout + done.stderr
+    assert "no-such-option" in done.stdout
+
+
+@pytest.mark.long
+def test_a_proxy_may_end_the_connection_at_a_command_that_it_does_not_know(shoal):
+    proxy = ROUND_ROBIN.replace('"copy", ', "").replace(
+        "        writer.write(data)",
+        "        if b'ROLE' in data or b'CLUSTER' in data: break\n        writer.write(data)",
+    )
+    services = {
+        "main": {"image": "redis", "command": f"redis-server {OPEN}"},
+        "lb": {"image": "python", "command": ["python3", "-c", proxy], "depends_on": ["main"]},
+    }
+    done = shoal(
+        "play", "s.yaml", "--json", services=services, traffic=sets_from("client", to="lb"), lasts="1s"
+    )
+    assert result_of(done)["verdict"] == "passed", done.stdout

@@ -11,7 +11,9 @@ from urllib.parse import quote
 
 from msgspec.structs import replace
 
-from shoal.scenario.compose.binds import binds_of_data_folders
+from shoal.node.model.access import is_path_in_folders
+from shoal.scenario.compose.binds import Bind, binds_of, binds_of_data_folders, declared_data_folders
+from shoal.scenario.compose.databases import DATA_FOLDERS
 from shoal.scenario.compose.names import PROJECT_LABEL
 from shoal.scenario.compose.placed import ComposeProjectOnHosts
 from shoal.scenario.compose.volumes import SHARED_LABEL
@@ -36,6 +38,7 @@ class _ReplacementRefused(Exception):
 def with_replaced_containers(scenario: Scenario, project: ComposeProjectOnHosts) -> Scenario:
     """Fill in the key `replace` of each `chaos` entry: its targets that are meant to keep files."""
     services = {bind.service for bind in binds_of_data_folders(project)}
+    services |= {bind.service for bind in binds_of(project) if _is_meant_for_data(bind, project)}
     for name, service in project.services_in_dependency_order.items():
         mounts = [mount for mount in service.get("volumes", ()) if not mount.get("read_only")]
         if any(mount["type"] == "volume" and "source" in mount for mount in mounts):
@@ -47,6 +50,19 @@ def with_replaced_containers(scenario: Scenario, project: ComposeProjectOnHosts)
         is_open = chaos.replaced is None and chaos.uses_common_recipe
         entries.append(replace(chaos, replaced=replaced) if is_open and replaced else chaos)
     return replace(scenario, chaos=tuple(entries))
+
+
+def _is_meant_for_data(bind: Bind, project: ComposeProjectOnHosts) -> bool:
+    """Return whether a bind lies where a server usually has its data, or around a declared data folder."""
+    declared = declared_data_folders(project, bind.service)
+    return (
+        bind.is_writable
+        and not bind.source.is_file()
+        and (
+            is_path_in_folders(bind.target, "/data", *DATA_FOLDERS)
+            or any(is_path_in_folders(folder, bind.target) for folder in declared)
+        )
+    )
 
 
 class ContainerReplacer:

@@ -1,4 +1,4 @@
-"""Gives the seeds of the common recipe their themes: the network, crash points, or a mix of all faults.
+"""Gives the seeds of the common recipe their themes: the network, crashes, or a mix of all faults.
 
 A search of a few minutes plays only about ten seeds. So the themes take turns, and are not left to chance.
 """
@@ -13,6 +13,7 @@ from shoal.scenario.faults.recipe import (
     may_hold_timeline,
 )
 from shoal.scenario.faults.recipe_network import NetworkFaultGenerator
+from shoal.scenario.faults.recipe_power import PowerFailureGenerator
 from shoal.scenario.faults.recipe_sweep import CrashPointSweepGenerator
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import ScenarioChaos
@@ -39,6 +40,8 @@ def recipe_for_seed(
             generators[place] = NetworkFaultGenerator
     if "crash-point" in reach and not any(map(is_role, reach["crash-point"])) and may_hold_timeline(scenario):
         generators[0] = generators[SWEEP_PERIOD] = CrashPointSweepGenerator
+    elif "crash-point" in chaos.without and "power-failure" in reach and not any(map(is_role, targets)):
+        generators[0] = generators[SWEEP_PERIOD] = PowerFailureGenerator
     cycles, place = divmod(seed, CYCLE)
     generator = generators[place]
     turn = cycles * generators.count(generator) + generators[:place].count(generator)

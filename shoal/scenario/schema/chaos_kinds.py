@@ -38,7 +38,7 @@ class ScenarioChaos(Struct, frozen=True, kw_only=True):
     common recipe kills, pauses, restarts and cuts them off too, and cuts the primary off from them."""
     replaced: tuple[str, ...] | None = msgspec.field(name="replace", default=None)
     """The targets that the common recipe replaces by new containers. The default is each Compose service with
-    a named volume, or with a bind mount as its data folder."""
+    a named volume, or with a bind mount for its data."""
     kinds: tuple[ChaosKind, ...] = msgspec.field(name="do", default=("auto",))
     """The kinds of fault to choose from. The default, `auto`, is the common recipe. Most kinds are the steps
     of the same name. `partition` cuts some targets off, `one-way` drops only what they send, and `ring` and

@@ -36,6 +36,9 @@ def derive_scenario(survey: Survey, compose: str, *, has_data_folders: bool = Tr
     chaos = ScenarioChaos(
         containers=tuple(name for store in stores for name in store.members),
         coordinators=coordinators,
+        # A kill between two particular calls keeps even PostgreSQL and ZooKeeper from starting. Such a known
+        # weakness would end the search before it has said anything about lost writes.
+        without=("crash-point",) if has_data_folders and any(store.data for store in stores) else (),
         begins=Seconds(CALM_S if needs_calm else 0.0),
     )
     data = {service: folders for store in stores for service, folders in sorted(store.data.items())}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Collection, Sequence
 from pathlib import PurePosixPath
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -12,6 +13,7 @@ from shoal.machine import timeouts
 from shoal.scenario.docker.client import DockerClient, ok
 from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.ready.preparation import prepare_store
+from shoal.scenario.ready.programs import SERVER_PROGRAMS, data_places
 from shoal.scenario.results.stores import DataPlace, join_names
 from shoal.scenario.results.survey import FoundStore, Survey
 from shoal.scenario.schema.background import ScenarioTraffic
@@ -40,7 +42,7 @@ async def survey_deployment(testbed: Testbed, docker: DockerClient, say: Callabl
         if (later := await finder.look()) == found:
             break
         found = await finder.wait_for_stores() or later  # a cluster has grown meanwhile
-    stores = [_with_silent_servers(store, finder) for store in stores]
+    stores = [await inspector.with_silent_servers(store) for store in stores]
     stores = [await inspector.with_proxies(store, stores) for store in stores]
     placed = {name for store in stores for name in (*store.members, *store.coordinators)}
     others = tuple(name for name in finder.names if name not in placed)
@@ -52,26 +54,18 @@ async def survey_deployment(testbed: Testbed, docker: DockerClient, say: Callabl
         stores=tuple(stores),
         others=others,
         never_restarted=tuple(sorted(never_restarted)),
-        untested=tuple(filter(None, untested)),
+        untested=tuple(dict.fromkeys(filter(None, untested))),
     )
 
 
-async def _is_never_restarted(name: str, docker: DockerClient) -> bool:
+async def _inspect_container(name: str, docker: DockerClient) -> dict[str, Any] | None:
     answer = await docker.send_container_request(name, "GET", "/json")
-    return ok(answer) and json.loads(answer.text)["HostConfig"]["RestartPolicy"]["Name"] in ("", "no")
+    return json.loads(answer.text) if ok(answer) else None
 
 
-def _with_silent_servers(store: FoundStore, finder: ServerFinder) -> FoundStore:
-    """Add the servers that have not come up. A search of the others would not test the cluster."""
-    silent = [
-        name
-        for name, system in finder.expected.items()
-        if system == store.system and name not in finder.servers
-    ]
-    if not silent:
-        return store
-    problem = f"{store.system} does not answer in {join_names(silent)}: look at the logs"
-    return replace(store, members=tuple(sorted((*store.members, *silent))), problem=store.problem or problem)
+async def _is_never_restarted(name: str, docker: DockerClient) -> bool:
+    inspected = await _inspect_container(name, docker)
+    return inspected is not None and inspected["HostConfig"]["RestartPolicy"]["Name"] in ("", "no")
 
 
 def _why_untested(name: str, finder: ServerFinder) -> str:
@@ -91,20 +85,68 @@ class _StoreInspector:
 
     async def inspect(self, found: FoundStore) -> FoundStore:
         """Write to a store, and add what its members have shown."""
+        if problem := await self._find_data_in_real_folder(found):
+            return replace(found, problem=problem)
         spec = ScenarioTraffic(source=found.routers or found.members, system=found.system, model="set")
         try:
             store = await prepare_store(spec, self._testbed, self._docker, found.members, STORE_S)
         except StepFailed as error:
             return replace(found, problem=str(error))
         data: dict[str, tuple[str, ...]] = {}
-        for place in (place for member in store.members.values() for place in member.places):
-            if place.storage != "memory":
-                service, folder = (
-                    self._docker.containers[place.container].service,
-                    await self._data_folder(place),
-                )
-                data[service] = tuple(sorted({*data.get(service, ()), folder}))
+        unknown = []
+        for name in found.members:
+            places = store.members[name].places if name in store.members else ()
+            folders = {await self._data_folder(place) for place in places if place.storage != "memory"}
+            service = self._docker.containers[name].service
+            if usable := folders - {*SYSTEM_FOLDERS}:
+                data[service] = tuple(sorted({*data.get(service, ()), *usable}))
+            elif folders or not places:
+                unknown.append(name)
+        if unknown:
+            self.untested.append(f"power failures of {join_names(unknown)}, because no data folder was found")
         return replace(found, data=data, failover_s=max(found.failover_s, _failover_s(store)))
+
+    async def with_silent_servers(self, store: FoundStore) -> FoundStore:
+        """Add the servers that have not come up. A search of the others would not test the cluster."""
+        finder, programs = self._finder, SERVER_PROGRAMS[store.system]
+        silent = []
+        for name in (name for name in finder.names if name not in finder.servers):
+            runs_server = name in finder.expected and SERVER_PROGRAMS[finder.expected[name]] == programs
+            if runs_server or await self._is_failed_server(name, store):
+                silent.append(name)
+        if not silent:
+            return store
+        problem = f"{store.system} does not answer in {join_names(silent)}: look at the logs"
+        return replace(
+            store, members=tuple(sorted((*store.members, *silent))), problem=store.problem or problem
+        )
+
+    async def _is_failed_server(self, name: str, store: FoundStore) -> bool:
+        """Return whether a container has exited with an error, and looks like a server of a store."""
+        inspected = await _inspect_container(name, self._docker)
+        if not inspected or not inspected["State"]["ExitCode"]:
+            return False
+        words = " ".join([inspected["Path"], *(inspected["Args"] or ())]).replace("/", " ").split()
+        members = [await _inspect_container(member, self._docker) for member in store.members]
+        has_same_program = any(
+            member and (member["Image"], member["Path"]) == (inspected["Image"], inspected["Path"])
+            for member in members
+        )
+        return has_same_program or not set(words).isdisjoint(SERVER_PROGRAMS[store.system])
+
+    async def _find_data_in_real_folder(self, store: FoundStore) -> str:
+        """Say which member works in a folder of the user, which got no private copy; "" if none does."""
+        for name in store.members if self._testbed.world == "live" else ():
+            if not (inspected := await _inspect_container(name, self._docker)):
+                continue
+            binds = {mount["Destination"] for mount in inspected["Mounts"] if mount["Type"] == "bind"}
+            for place in data_places(store.system, name, self._finder.containers[name], inspected, ()):
+                if place.mount_point in binds:
+                    return (
+                        f"{name} keeps its data in your own folder, so Shoal writes nothing to it. Give the "
+                        f"service the label `shoal.data: {place.mount_point}`, to test a private copy"
+                    )
+        return ""
 
     async def with_proxies(self, found: FoundStore, stores: Sequence[FoundStore]) -> FoundStore:
         """Add the containers through which a write reaches a store."""

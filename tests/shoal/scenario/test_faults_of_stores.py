@@ -38,6 +38,22 @@ def test_a_member_keeps_its_clients_and_sometimes_their_proxy():
     assert sides == {frozenset({"watcher"}), frozenset({"watcher", "lb"})}
 
 
+def test_a_member_sometimes_keeps_a_router_in_which_its_clients_run():
+    steps = steps_of("{containers: [r1, r2], coordinators: [lb]}", "{system: redis, model: set, from: lb}")
+    assert {"lb" in side for side in other_sides(steps)} == {False, True}
+
+
+def test_without_crash_points_the_seeds_of_the_sweeps_cut_the_power_of_all_members():
+    chaos = "chaos: [{containers: [r1, r2], without: [crash-point]}]"
+    scenario = parse(f"{HEAD % ''}data: {{r1: /data, r2: /data}}\n{chaos}")
+    for seed in (5, 10):
+        faults = [
+            step for step in generate_scenario_for_seed(scenario, seed).timeline if model.is_fault(step)
+        ]
+        assert all(step.power and not step.point for step in faults[:8])
+        assert sorted(step.container for step in faults[:8]) == ["r1"] * 4 + ["r2"] * 4
+
+
 def test_the_first_network_seed_cuts_the_primary_from_all_and_from_its_coordinators_and_kills_it():
     steps = steps_of("{containers: [r1, r2], coordinators: [watcher, lb]}", THROUGH_PROXY, [1])
     whole, partial, kill = [step for step in steps if model.is_fault(step)][:3]
@@ -66,14 +82,16 @@ def test_the_first_mixed_seed_replaces_all_members_with_a_named_volume():
         "r2": {"type": "bind", "source": "/nowhere/data", "target": "/data"},
         "r3": {"type": "volume", "target": "/data"},
         "r4": {"type": "volume", "source": "certificates", "target": "/tls", "read_only": True},
+        "r5": {"type": "bind", "source": "/nowhere/pg", "target": "/var/lib/postgresql"},
+        "r6": {"type": "bind", "source": "/nowhere/logs", "target": "/var/log"},
     }
-    scenario = parse(f"{HEAD % ''}data: {{r2: /data}}\nchaos: [{{containers: [r1, r2, r3, r4]}}]")
+    scenario = parse(f"{HEAD % ''}data: {{r2: /data}}\nchaos: [{{containers: [r1, r2, r3, r4, r5, r6]}}]")
     services = {name: {"image": "redis", "volumes": [volume]} for name, volume in volumes.items()}
     project = DeployableComposeProject.from_compose_model({"name": "p", "services": services}, scenario)
     played = generate_scenario_for_seed(with_replaced_containers(scenario, project), 2)
-    first = [step for step in played.timeline if model.is_fault(step)][:2]
+    first = [step for step in played.timeline if model.is_fault(step)][:3]
     assert all(map(model.is_replacement, first))
-    assert {step.container for step in first} == {"r1", "r2"}
+    assert {step.container for step in first} == {"r1", "r2", "r5"}
     assert parse(scenario_to_yaml(played)).timeline == played.timeline
 
 

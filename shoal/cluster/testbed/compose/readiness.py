@@ -27,6 +27,10 @@ class ProjectStartFailed(StepFailed):
     """The Compose project failed to start. The message has the reason."""
 
 
+class ServiceUnhealthy(ProjectStartFailed):
+    """A container runs, but its health check fails."""
+
+
 def container_health_or_status(state: Mapping[str, Any]) -> str:
     """Return a container's health if it is running and has a health check, and otherwise its status."""
     if state["Status"] == "running" and "Health" in state:
@@ -46,22 +50,16 @@ def raise_if_startup_failed(name: str, state: Mapping[str, Any], restarts: int, 
         )
     if status in ("exited", "unhealthy") or waited_s > READY_S:
         facts = FailureFacts(cause, is_certain=state["ExitCode"] in CERTAIN_EXIT_CODES)
-        raise ProjectStartFailed(f"the service {name} does not come up: it is {status}{code}", facts)
+        failure = ServiceUnhealthy if status == "unhealthy" else ProjectStartFailed
+        raise failure(f"the service {name} does not come up: it is {status}{code}", facts)
 
 
 async def wait_for_container(
-    docker: DockerClient,
-    name: str,
-    log: Callable[[str], None],
-    *,
-    ends: bool,
-    is_patient: bool,
-    needs_health: bool = True,
+    docker: DockerClient, name: str, log: Callable[[str], None], *, ends: bool, is_patient: bool
 ) -> None:
     """Wait until a container is ready, or with ``ends`` until it has ended. Raises ProjectStartFailed.
 
-    With ``is_patient``, it may be unhealthy for UNHEALTHY_S. Without ``needs_health``, its health check is
-    ignored.
+    With ``is_patient``, it may be unhealthy for UNHEALTHY_S.
     """
     begun = changed = timeouts.now()
     started, logged = "", set[bool]()
@@ -72,8 +70,6 @@ async def wait_for_container(
         state, restarts = shown["State"], shown["RestartCount"]
         if state["StartedAt"] != started:
             started, changed = state["StartedAt"], now
-        if not needs_health:
-            state.pop("Health", None)
         status = container_health_or_status(state)
         if status == "exited" and not state["ExitCode"]:
             docker.containers[name].expected = False

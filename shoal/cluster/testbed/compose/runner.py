@@ -16,7 +16,7 @@ from urllib.parse import quote
 
 from shoal.cluster.testbed.compose.idle import idle_definition
 from shoal.cluster.testbed.compose.private_copies import PrivateCopies
-from shoal.cluster.testbed.compose.readiness import ProjectStartFailed, wait_for_container
+from shoal.cluster.testbed.compose.readiness import ProjectStartFailed, ServiceUnhealthy, wait_for_container
 from shoal.cluster.testbed.compose.reading import InvalidComposeProject as InvalidComposeProject
 from shoal.cluster.testbed.compose.reading import project_env_var_assignments as project_env_var_assignments
 from shoal.cluster.testbed.compose.reading import read_model as read_model
@@ -154,24 +154,41 @@ class ComposeProjectRunner:
     def start_for(self, scenario: Scenario) -> StartProject:
         """Return the function that starts the project of a scenario.
 
-        Ready clients wait until their store accepts a write. So unless `setup` comes first, the stores need
-        not pass their health checks, and the services that may stay down need not come up.
+        Ready clients wait until their store accepts a write. So unless `setup` comes first, their servers may
+        be unhealthy, and the services that may stay down need not come up.
         """
-        if scenario.setup or not any(traffic.system for traffic in scenario.traffic):
+        ready = [traffic for traffic in scenario.traffic if traffic.system]
+        if scenario.setup or not ready:
             return self.build_and_start_services
-        excused = scenario.may_stay_down
-        return partial(
-            self.build_and_start_services,
-            may_fail=() if isinstance(excused, bool) else excused,
-            needs_health=False,
-        )
+        servers = {name for traffic in ready if not traffic.to for name in traffic.source_containers}
+        excused = () if isinstance(scenario.may_stay_down, bool) else scenario.may_stay_down
+        return partial(self._start_for_ready_clients, servers, excused)
+
+    async def _start_for_ready_clients(
+        self, servers: Collection[str], excused: Collection[str], docker: DockerClient
+    ) -> None:
+        project, listed = self.project, {*servers, *excused}
+        services = [
+            service
+            for service in project.services_in_dependency_order
+            if not listed.isdisjoint((service, *project.containers_of(service)))
+        ]
+        await self.build_and_start_services(docker, may_fail=services)
+        for service in services:
+            for name in project.containers_of(service):
+                with self.excusing_own_trouble():
+                    try:
+                        await wait_for_container(docker, name, self._log, ends=False, is_patient=False)
+                    except ProjectStartFailed as error:
+                        if not (isinstance(error, ServiceUnhealthy) or name in excused or service in excused):
+                            raise
+                        self._warn(str(error))
 
     async def build_and_start_services(
-        self, docker: DockerClient, may_fail: str | Collection[str] = "", *, needs_health: bool = True
+        self, docker: DockerClient, may_fail: str | Collection[str] = ""
     ) -> None:
         """Build and start all services, and wait until all but those in ``may_fail`` are healthy.
 
-        Without ``needs_health``, it is enough that they run, except where `depends_on` says otherwise.
         Raises StepFailed and Unsupported.
         """
         project = self.project
@@ -191,7 +208,7 @@ class ComposeProjectRunner:
             unchecked = [may_fail] if isinstance(may_fail, str) else may_fail
             for name in project.services_in_dependency_order:
                 if name not in unchecked:
-                    await self.wait_for_service(docker, name, ends=False, needs_health=needs_health)
+                    await self.wait_for_service(docker, name, ends=False)
 
     @contextmanager
     def excusing_own_trouble(self) -> Iterator[None]:
@@ -343,18 +360,11 @@ class ComposeProjectRunner:
             docker.containers[name] = self.project.make_tracked_container(service, container)
             await self._reject_substituted_image(docker, name, node)
 
-    async def wait_for_service(
-        self, docker: DockerClient, service: str, *, ends: bool, needs_health: bool = True
-    ) -> None:
+    async def wait_for_service(self, docker: DockerClient, service: str, *, ends: bool) -> None:
         """Wait until a service is ready, or with ``ends`` until it has ended. Raises StepFailed."""
         for name in self.project.containers_of(service):
             await wait_for_container(
-                docker,
-                name,
-                self._log,
-                ends=ends,
-                is_patient=self._testbed.is_disposable,
-                needs_health=needs_health,
+                docker, name, self._log, ends=ends, is_patient=self._testbed.is_disposable
             )
 
     async def make_idle(self, docker: DockerClient, service: str) -> None:

@@ -26,6 +26,7 @@ SETTINGS = (
     "sync_binlog",
     "rpl_semi_sync_master_enabled",
     "rpl_semi_sync_source_enabled",
+    "group_replication_group_name",
 )
 ACCESS_DENIED_NO_PASSWORD = 1698
 DENIED = (

@@ -103,7 +103,7 @@ class RedisSession(Session):
 
     def _choose_shard_tags(self) -> tuple[str, ...]:
         """Return a hash tag for each master of a cluster; none if the server is in no cluster."""
-        (ranges,) = self._exchange(self.tunnels.server, (("CLUSTER", "SLOTS"),))
+        ranges = self._ask_if_offered(("CLUSTER", "SLOTS"))
         if isinstance(ranges, _ErrorReply):
             return ()
         slots_by_master: dict[bytes, set[int]] = {}
@@ -157,7 +157,7 @@ class RedisSession(Session):
         """Raise NotPrimary on a replica, which may well accept a write. In a cluster, it would redirect."""
         if self._is_primary or self.shards or self.consistency == "local":
             return
-        (role,) = self._exchange(self.tunnels.server, (("ROLE",),))
+        role = self._ask_if_offered(("ROLE",))
         self._shows_role = _error_code(role) not in NOT_OFFERED
         if self._shows_role and isinstance(role, _ErrorReply):
             raise NoEffect(str(role))
@@ -247,6 +247,20 @@ class RedisSession(Session):
                     raise NotANumber(described="a value of another type (WRONGTYPE)") from None
                 replies.append(error)
         return replies
+
+    def _ask_if_offered(self, command: Command) -> Any:
+        """Send a command that a proxy may not know. Some, such as twemproxy, then end the connection.
+
+        A fault could do that too, but hardly twice, with a login before, between and after.
+        """
+        server = self.tunnels.server
+        for _ in range(2):
+            try:
+                return self._exchange(server, (command,))[0]
+            except exceptions.ConnectionError:
+                del self._connections[server]
+                self._connection_to(server)
+        return _ErrorReply("ERR the proxy does not offer this command")
 
     def _connection_to(self, server: tuple[str, int]) -> Any:
         if server not in self._connections:
