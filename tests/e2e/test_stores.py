@@ -258,3 +258,21 @@ def test_a_proxy_may_end_the_connection_at_a_command_that_it_does_not_know(shoal
         "play", "s.yaml", "--json", services=services, traffic=sets_from("client", to="lb"), lasts="1s"
     )
     assert result_of(done)["verdict"] == "passed", done.stdout
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("engine", ["play", "sim"])
+def test_a_survey_writes_nothing_into_a_real_folder(shoal, engine, tmp_path, request):
+    if engine == "sim":
+        request.getfixturevalue("guest_kernel")
+    (mine := tmp_path / "mine").mkdir(mode=0o777)
+    # The label keeps the real folder, as for a server that Shoal cannot tell from its image.
+    server = {
+        "image": "redis",
+        "command": f"redis-server --dir /mine {DURABLE}",
+        "volumes": ["./mine:/mine"],
+        "labels": {"shoal.data": ""},
+    }
+    done = shoal(engine, "compose.yaml", "--seeds", "2-2", services={"db": server})
+    assert done.returncode == (0 if engine == "sim" else 3), done.stdout + done.stderr
+    assert not [file for file in mine.rglob("*") if file.is_file() and b"shoal_set" in file.read_bytes()]

@@ -136,7 +136,9 @@ class _StoreInspector:
 
     async def _find_data_in_real_folder(self, store: FoundStore) -> str:
         """Say which member works in a folder of the user, which got no private copy; "" if none does."""
-        for name in store.members if self._testbed.world == "live" else ():
+        if self._testbed.has_virtual_time:  # the guest kernel gets copies of all mounts
+            return ""
+        for name in store.members:
             if not (inspected := await _inspect_container(name, self._docker)):
                 continue
             binds = {mount["Destination"] for mount in inspected["Mounts"] if mount["Type"] == "bind"}
