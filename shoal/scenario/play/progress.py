@@ -35,6 +35,8 @@ POLL_S = 0.2
 MISSED_FAILOVERS_MAX = 2
 SHORT_WAIT_S = 3.0
 """How long the recipe still waits for a failover after that many have not come."""
+SLOWEST_MARGIN = 1.5
+"""If the system has failed over before, that wait is at least this multiple of its slowest failover."""
 
 
 class WaitStepExecutor:
@@ -55,6 +57,7 @@ class WaitStepExecutor:
         self._watches, self._faults = watches, faults
         self._stuck_since: float | None = None
         self._missed_failovers = 0
+        self._slowest_failover_s = 0.0
 
     async def wait_for_condition(self, step: WaitStep) -> None:
         """Wait until a container has the step's role, or a new write succeeds, as ``step.until`` says.
@@ -75,7 +78,7 @@ class WaitStepExecutor:
         was_in_checkup, within_s = self._is_in_checkup(), float(step.within)
         is_drawn_failover = step.until == FAILOVER and step.id.startswith(DRAWN_ID_PREFIX)
         if is_drawn_failover and self._missed_failovers >= MISSED_FAILOVERS_MAX:
-            within_s = min(within_s, SHORT_WAIT_S)
+            within_s = min(within_s, max(SHORT_WAIT_S, SLOWEST_MARGIN * self._slowest_failover_s))
         try:
             if step.optional and self._stuck_since is not None:  # a dead system costs only one long wait
                 async with asyncio.timeout(POLL_S):
@@ -86,6 +89,8 @@ class WaitStepExecutor:
                 # Another shard, another store or a proxy to the old primary can confirm writes meanwhile.
                 if is_drawn_failover and await self._traffic.stores.wait_for_successors(away):
                     await self._wait_for_write_since(self._testbed.now(), away)
+            if is_drawn_failover:
+                self._slowest_failover_s = max(self._slowest_failover_s, self._testbed.now() - since)
         except TimeoutError:
             since = since if self._stuck_since is None else self._stuck_since
             if not self._has_recorded_write_since(since, away):

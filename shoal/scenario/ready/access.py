@@ -45,6 +45,7 @@ class ServerAccess:
         """By container: the credentials in the settings of its server."""
         self._further_logins: list[Login] = []
         self._working_ports: dict[str, int] = {}
+        self._rejected: set[tuple[str, int, Login]] = set()
         self._connections: dict[tuple[str, int, Login], ServerConnection] = {}
 
     @property
@@ -96,7 +97,8 @@ class ServerAccess:
     ) -> Attempt:
         """Do ``work`` with the first login that a port serves, or else return its first rejection."""
         rejections = []
-        for login in dict.fromkeys(logins):
+        # Rejected logins come last. Their connections could keep a round-robin proxy from the primary.
+        for login in sorted(dict.fromkeys(logins), key=lambda login: (name, port, login) in self._rejected):
             if (name, port, login) not in self._connections:
                 self._connections[name, port, login] = ServerConnection(
                     replace(self.spec, port=port), name, login, self._testbed, self._docker
@@ -109,5 +111,6 @@ class ServerAccess:
                 connection.disconnect()
             if not isinstance(result.error, LoginUnusable):
                 return Attempt(port, login, result)
+            self._rejected.add((name, port, login))
             rejections.append(Attempt(port, login, result))
-        return rejections[0]
+        return min(rejections, key=lambda rejection: logins.index(rejection.login))

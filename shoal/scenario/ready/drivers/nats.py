@@ -31,6 +31,8 @@ NO_MESSAGE, NO_STREAM, WRONG_LAST_SEQUENCE = (10037,), (10059,), (10071, 10164)
 """Values of `err_code` (nats-server: server/errors.json)."""
 REPLICAS_USUAL, REPLICAS_MAX = 3, 5
 CLOSED_POLL_S = 0.02
+NOT_FOR_ACCOUNT = 10039
+"""The user's account has no JetStream, as the system account never has."""
 FETCH_BATCH = 200
 """How many messages a final read asks for at once."""
 
@@ -106,9 +108,12 @@ class NatsSession(Session):
         return messages
 
     def has_store(self, store: str) -> bool:
-        if not self._server_info.get("jetstream"):
-            raise ConnectionError("the server has no JetStream: start it with --jetstream")
-        return self._stream_state(store, {}, tolerated=NO_STREAM) is not None
+        try:
+            if not self._server_info.get("jetstream"):
+                raise ConnectionError("the server has no JetStream: start it with --jetstream")
+            return self._stream_state(store, {}, tolerated=NO_STREAM) is not None
+        except _NoJetStream as error:
+            raise AccessDenied(str(error)) from None
 
     def create_store(self, store: str) -> None:
         servers = 1 if self.spec.to else len(self.spec.source_containers)
@@ -223,11 +228,17 @@ class NatsSession(Session):
         return [_parse_reply(message, tolerated) for message in messages]
 
 
+class _NoJetStream(Unconfirmed):
+    """The user's account has no JetStream. A server that shuts down can say that of any account."""
+
+
 def _parse_reply(message: Msg, tolerated: tuple[int, ...]) -> Any:
     reply = json.loads(message.data.decode(errors="replace"))
     if (refusal := reply.get("error")) is None:
         return reply
     if refusal.get("err_code") in tolerated:
         return None
+    if refusal.get("err_code") == NOT_FOR_ACCOUNT:
+        raise _NoJetStream(f"{refusal.get('description')} (error {NOT_FOR_ACCOUNT})")
     error = StoreMissing if refusal.get("err_code") in NO_STREAM else Unconfirmed
     raise error(f"{refusal.get('description')} (error {refusal.get('err_code')})")
