@@ -114,9 +114,13 @@ class PrimaryTracker:
 
     async def _ask(self, name: str) -> MemberState | None:
         asks_for_data = name not in self.record.holders
-        result = await self._connections[name].call(
-            lambda server: server.read_member_state(self.store.name, asks_for_data=asks_for_data), ANSWER_S
-        )
+        for _ in range(2):  # the connection may be from before a restart of the server
+            result = await self._connections[name].call(
+                lambda server: server.read_member_state(self.store.name, asks_for_data=asks_for_data),
+                ANSWER_S,
+            )
+            if result.outcome is not Outcome.UNKNOWN or isinstance(result.error, TimeoutError):
+                break
         return result.value if result.outcome is Outcome.OK else None
 
     def has_primary_among(self, containers: Collection[str]) -> bool:

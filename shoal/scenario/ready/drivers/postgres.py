@@ -66,6 +66,10 @@ class PostgresSession(SqlSession):
         self._is_primary = self._is_primary or self._run("select pg_is_in_recovery()").rows[0][0] == "f"
         return self._is_primary
 
+    def leads_store(self, store: str) -> bool:
+        self._is_primary = False  # only a request shows that the server has restarted since
+        return self.is_primary()
+
     def has_store(self, store: str) -> bool:
         return bool(self._run(f"select to_regclass('{store}') is not null").rows[0][0] == "t")
 
