@@ -60,6 +60,15 @@ def test_postgres_leaves_no_setting_in_its_session(postgresql):  # noqa: F811
         assert session._connection.run("show synchronous_commit") == [["on"]]
 
 
+def test_postgres_is_no_primary_once_its_session_has_ended(postgresql):  # noqa: F811
+    port, sql = postgresql
+    with connected(postgres.PostgresSession, port, "root", "", "postgres") as session:
+        assert session.leads_store("s")
+        sql("select pg_terminate_backend(pid, 5000) from pg_stat_activity where application_name = 'shoal'")
+        with pytest.raises((*session.fault_errors, OSError)):
+            session.leads_store("s")
+
+
 def test_postgres_holds_writes_back_while_many_wait_for_a_standby(postgresql, monkeypatch):  # noqa: F811
     port, sql = postgresql
     monkeypatch.setattr(postgres, "WAITING_MAX", 1, raising=False)
