@@ -84,7 +84,7 @@ CASES = {
     "it is killed": ("undecided", command("sleep 9", background=True), KILL.replace("web", "tests")),
     "it is stopped": (
         "undecided",
-        command("sleep 9", background=True),
+        command("sleep 19", background=True),
         "{at: 3s, do: stop, container: tests}",
     ),
     "its host dies": ("undecided", command("sleep 9", background=True), "{at: 3s, do: kill, node: node-1}"),

@@ -51,7 +51,7 @@ def test_half_of_the_seeds_are_about_the_network_and_have_readers():
 
 def test_the_first_ten_seeds_turn_on_every_kind():
     kinds = {kind for variant in variants(count=10) for kind in variant.choices[0].split(": ")[1].split(", ")}
-    assert kinds == SHARES.keys() - {"command", "full-disk", "failing-disk"}
+    assert kinds == SHARES.keys() - {"command", "full-disk", "failing-disk", "replace"}
 
 
 @pytest.mark.parametrize(

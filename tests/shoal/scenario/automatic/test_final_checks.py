@@ -337,7 +337,7 @@ def test_no_outcome_is_lost_on_its_way_to_the_verdict(is_cut, tests_programs, su
     drops, named, other, watch = (
         Claim("c", name).unchecked("why") for name in ("drops", "named", "other", "watch")
     )
-    unread = [SimpleNamespace(name="set", verdict=CRASH.verdict, sentence="")]
+    unread = [SimpleNamespace(name="set", verdict=CRASH.verdict, sentence="", store=None)]
     run = record(is_cut=is_cut, invariants=["named"], automatic=[CRASH], unread=unread)
     run.parties.tests_programs, run.expectations.unchecked = tests_programs, {0: drops}
     run.invariants, run.watches = (

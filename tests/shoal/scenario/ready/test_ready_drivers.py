@@ -47,7 +47,8 @@ def connected(kind, port, *login, members=("db",)):
         session.tunnels.cut()
         with contextlib.suppress(Exception):
             session.cleanup.close()
-        session.tunnels.close()
+        for opened in session.tunnels._opened:
+            opened.close()
 
 
 def test_postgres_leaves_no_setting_in_its_session(postgresql):  # noqa: F811
@@ -139,7 +140,9 @@ def test_nats_tells_an_error_from_an_empty_register(tmp_path, subject, code):
         session.write("s", 0, Request("write", 1))
         assert session.read("s", 1, may_lag=False) is None
         ask = session._client.request
-        refuse = AsyncMock(return_value=SimpleNamespace(data=json.dumps({"error": {"err_code": code}})))
+        refuse = AsyncMock(
+            return_value=SimpleNamespace(data=json.dumps({"error": {"err_code": code}}).encode())
+        )
         session._client.request = lambda to, *rest, **keys: (refuse if to == subject else ask)(
             to, *rest, **keys
         )

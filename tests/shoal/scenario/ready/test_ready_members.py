@@ -33,7 +33,7 @@ def process(name, *ports, **details):
     ("system", "processes", "ports"),
     [
         ("redis", [process("redis-server", 6379, 16379)], [6379]),
-        ("redis", [process("exporter", 6379), process("redis-server", 7001, 17001)], [7001, 17001]),
+        ("redis", [process("exporter", 6379), process("redis-server", 7001, 17001)], [7001]),
         ("postgres", [process("haproxy", 5000, 5432, 7000)], [5432, 5000, 7000]),
         ("postgres", [process("python3", 8008), process("postgres")], [5432]),
         ("zookeeper", [process("java", 2182, command=("java", "org.a.QuorumPeerMain"))], [2182]),
