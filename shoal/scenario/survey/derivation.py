@@ -5,6 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
+from msgspec.structs import replace
+
 from shoal.scenario.results.stores import join_names
 from shoal.scenario.results.survey import FoundStore, Survey
 from shoal.scenario.schema.background import ScenarioTraffic
@@ -18,6 +20,11 @@ SETTLE_S_MIN = 40.0
 CALM_S = 12.0
 """How long a cluster runs before its first fault. A Sentinel looks for new replicas every 10 s, and a master
 of Redis waits 5 s before it sends them its data."""
+SLOW_FAILOVER_S = 20
+"""A system that takes this long to replace a primary also needs a rest after each fault. Patroni, for one,
+refuses the next failover until it has a synchronous standby again."""
+RESTS_IN_SEED = 4
+"""How many of the longest rests a seed of such a system lasts."""
 CONSISTENCIES = {"mongodb": "default"}
 """Where the ready client would otherwise ask for more than the operator's settings give to any client."""
 
@@ -41,6 +48,9 @@ def derive_scenario(survey: Survey, compose: str, *, has_data_folders: bool = Tr
         without=("crash-point",) if has_data_folders and any(store.data for store in stores) else (),
         begins=Seconds(CALM_S if needs_calm else 0.0),
     )
+    if (failover_s := math.ceil(max(store.failover_s for store in stores))) >= SLOW_FAILOVER_S:
+        rest = Seconds(failover_s / 2), Seconds(failover_s)
+        chaos = replace(chaos, every=rest, until=Seconds(chaos.begins + RESTS_IN_SEED * failover_s))
     data = {service: folders for store in stores for service, folders in sorted(store.data.items())}
     systems = list(dict.fromkeys(store.system for store in stores))
     return Scenario(

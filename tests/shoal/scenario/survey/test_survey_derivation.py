@@ -66,7 +66,8 @@ def test_the_derived_scenario_is_a_valid_file_with_all_that_was_found():
         "  - {from: [pg1, pg2], model: set, system: postgres}",
         "  - {from: lb, to: lb, model: set, system: postgres, port: 5000}",
         "chaos:",
-        "  - {containers: [pg1, pg2], coordinators: [etcd, lb], without: [crash-point], from: 12s}",
+        "  - {containers: [pg1, pg2], coordinators: [etcd, lb], without: [crash-point], "
+        "every: [15s, 30s], from: 12s, until: 132s}",
         "settle: 1m",
         "may_crash: [app]",
         "may_stay_down: [app]",
