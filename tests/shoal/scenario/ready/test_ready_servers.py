@@ -205,4 +205,6 @@ async def test_the_client_of_redis_follows_a_key_to_its_primary(connect, tmp_pat
         await other.do(lambda session: session._call("", meet))
         await other.create_store()
         assert (await other.write("write", 7)).outcome is Outcome.OK
+        shards = await other.do(lambda session: session.shards)  # a run gives them to all its clients
+        await owner.do(lambda session: setattr(session, "shards", shards))
         assert await owner.read() == 7
