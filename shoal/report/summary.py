@@ -54,9 +54,11 @@ def summary(scenario: Scenario, result: Result, again: str = "") -> Iterator[str
     ``again`` is the command that repeats the run. If it is given, the summary also shows that command and the
     events leading up to the first finding.
     """
-    yield from operator_lines(result)
+    is_for_operator = any(workload.store for workload in result.workloads)
+    yield from operator_lines(result) if is_for_operator else ()
     if result.coverage is not None:
         yield from result.coverage.untried_lines()
+    yield from () if is_for_operator else operator_lines(result)
     yield from _measurement_lines(scenario, result)
     accepted = AcceptanceTally(scenario.accept)
     accepted.count_run(result)

@@ -141,7 +141,9 @@ class SeedSearch(Generic[RunT]):
 
         ``again`` is a function that returns the shell command with which to repeat a run.
         """
-        yield from self.opening_lines()
+        worst, opening = self.runs.worst_run, self.opening_lines()
+        is_for_operator = isinstance(worst, Result) and any(workload.store for workload in worst.workloads)
+        yield from opening if is_for_operator else ()
         text = str(self.runs)
         if self.planned is not None and self.run_count < self.planned:
             text += f"; {self.planned - self.run_count} were not played"
@@ -153,6 +155,7 @@ class SeedSearch(Generic[RunT]):
             text += "; the budget is spent"
         yield f"{text} ({format_runs_per_hour(self.run_count, self.took_s)})."
         yield from self._untried
+        yield from () if is_for_operator else opening
         yield from self.accepted.summary_lines()
         if self._faults:
             yield f"Over all seeds, {describe_fault_timing(self._faults_on_working, self._faults)}."
@@ -178,7 +181,7 @@ class SeedSearch(Generic[RunT]):
             yield f"{gap[0].upper()}{gap[1:]}."
 
     def opening_lines(self) -> list[str]:
-        """Return the sentences for an operator, with which the summary begins."""
+        """Return the sentences for an operator, with which the summary of a store's search begins."""
         if not isinstance(worst := self.runs.worst_run, Result):
             return []
         if worst.passed and self.coverage:

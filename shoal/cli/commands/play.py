@@ -51,7 +51,7 @@ def command(
     shoal play examples/partition.yaml                  on a new cluster
     shoal play examples/partition.yaml --name default   on a running one
     shoal play examples/project/lost-host.yaml          with a Compose project
-    shoal play compose.yaml                             search the stores of a project
+    shoal play compose.yaml                             search a database cluster
     shoal play mine.yaml --seeds 20                     until a seed fails
     shoal play mine.yaml --keep run-1                   keep the logs and a report
     shoal play mine.yaml --python .venv/bin/python      with packages of your own

@@ -108,7 +108,7 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
     shoal sim mine.yaml --budget 10m --keep-going      list all failures
     shoal sim examples/node-crash.yaml --seeds 100 --reconvergence --report t.html
     shoal sim examples/gallery/redis/power-failure.yaml      real programs
-    shoal sim compose.yaml                       search the stores of a project
+    shoal sim compose.yaml                       search a database cluster
     shoal sim mine.yaml --seed 412 --debug       stop at the failure
     shoal sim mine.yaml --python .venv/bin/python      with packages of your own
 
