@@ -32,7 +32,7 @@ def keys_of(step: FaultStep) -> dict:
     keys = {
         name: value
         for name, value in msgspec.structs.asdict(step).items()
-        if name not in CallFaultStep.__struct_fields__
+        if name not in (*CallFaultStep.__struct_fields__, "spared")
     }
     return keys | {"request": "POST"} if isinstance(step, CallFaultStep) else keys
 

@@ -29,6 +29,11 @@ def restarts_as(later, first=SERVE):
     return f"if test -f /tmp/ran; then {later}; else touch /tmp/ran; {first}; fi"
 
 
+def stopping_at_once(text):
+    """Return a scenario whose idle containers obey their stop signal. As process 1, `sleep` ignores it."""
+    return text.replace('"command": ["sleep", "9999"]', '"image": "nginx"')
+
+
 def system(script, *timeline, restart="always", **keys):
     """Return a scenario whose container `web` runs a script."""
     idle = {"on": "node-1", "network": "app", "command": ["sleep", "9999"]}
@@ -108,7 +113,7 @@ CASES = {
     "a forbidden exit": (system(NEEDS_DB, KILL_DB, may_exit=False), "failed", "`may_exit: [web]`"),
     "an exit without a return": (system(NEEDS_DB, KILL_DB, restart="no"), "failed", "web did not come back"),
     "its dependency is stopped": (
-        system(NEEDS_DB, STOP_DB),
+        stopping_at_once(system(NEEDS_DB, STOP_DB)),
         "passed",
         'waived by "docker stop db" at 3.0 s: web is down',
     ),

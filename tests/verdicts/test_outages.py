@@ -29,6 +29,7 @@ from tests.verdicts.test_automatic_checks import (
     SERVE,
     STOP_DB,
     restarts_as,
+    stopping_at_once,
 )
 
 CASES = {
@@ -83,7 +84,7 @@ CASES = {
         "the requests of",
     ),
     "a stop may take effect during a pause": (
-        served(breaks(6, CALLS_DB), STOP_DB, PAUSE_WEB | {"at": "5.5s"}),
+        stopping_at_once(served(breaks(6, CALLS_DB), STOP_DB, PAUSE_WEB | {"at": "5.5s"})),
         "undecided",
         "might have worked without",
     ),
@@ -112,7 +113,11 @@ CASES = {
         "failed",
         STILL_FAIL,
     ),
-    "the sender is stopped": (served(SERVE, STOP_DB | {"container": "probe"}), "passed", "the requests of"),
+    "the sender is stopped": (
+        stopping_at_once(served(SERVE, STOP_DB | {"container": "probe"})),
+        "passed",
+        "the requests of",
+    ),
     "it is disconnected": (
         served(SERVE, step("disconnect", container="web", network="app")),
         "passed",
