@@ -198,6 +198,10 @@ def _format_type(node: Schema, known: Schema) -> str:
         return _link(node)
     if "discriminator" in node:
         return "[step](#steps)"
+    if not node.keys() & {"type", "anyOf", "enum"}:
+        return "any value"
+    if node.get("type") == "object" and "additionalProperties" not in node:
+        return "map"
     if "anyOf" in node:
         return ", or ".join(
             _format_type(option, known) for option in node["anyOf"] if option.get("type") != "null"

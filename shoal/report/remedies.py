@@ -21,7 +21,7 @@ def remedies_for(store: StoreResult, occasions: Collection[str], hit: Collection
     """Return a sentence for each setting that explains a loss on these occasions. The faults have ``hit``."""
     sentences = [*_unkept_data(store, occasions, hit)]
     members = [name for name in store.settings if name in hit] or list(store.settings)
-    for name in members:
+    for name in members if store.system in _RULES else ():
         settings = {**store.settings[name], "consistency": store.consistency}
         sentences += _RULES[store.system](settings, occasions)
     return list(dict.fromkeys(sentences))

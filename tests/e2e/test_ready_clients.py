@@ -15,7 +15,7 @@ import pytest
 import yaml
 
 from shoal.cluster.live.etcd_binary import find_binary
-from shoal.scenario.schema.systems import SYSTEMS
+from shoal.scenario.schema.systems import HTTP, SYSTEMS
 from tests.tools.real_bugs.table import BUGS, CLUSTERS, SCENARIOS
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
@@ -32,7 +32,7 @@ def passing_result(folder, scenario, variables, command=("play",)):
     return result
 
 
-@pytest.mark.parametrize("system", SYSTEMS)
+@pytest.mark.parametrize("system", [name for name in SYSTEMS if name != HTTP])
 def test_all_workloads_pass_and_go_on_after_a_kill(system, tmp_path, further_ids, crun, fuse):
     control = BUGS["mariadb-g-single" if system == "mariadb" else f"{system}-right"]
     file, offers = SCENARIOS / control.scenario, SYSTEMS[system]

@@ -260,7 +260,10 @@ def describe_missing_writes(missing: MissingWrites) -> str:
         if first.function == TRANSACTION
         else written_key_value_pairs(first)[0][1]
     )
-    which = f"{what}, confirmed to {first.client} at {first.end:.2f} s"
+    who = (
+        f"for key {first.key} by {first.server}" if first.server and first.key != "" else f"to {first.client}"
+    )
+    which = f"{what}, confirmed {who} at {first.end:.2f} s"
     if missing.number == 1:
         return f": {which}"
     last_end = max(write.end for write in missing.writes)

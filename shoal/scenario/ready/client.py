@@ -34,6 +34,7 @@ class WrongValue(NamedTuple):
     key: int | None
     shown: str
     is_number: bool
+    lacks: str = ""
 
 
 class ReadyClient:
@@ -66,6 +67,12 @@ class ReadyClient:
         )
         self._is_behind_proxy = store.is_behind_proxy(container)
         self._now, self._is_follower_until = testbed.now, -math.inf
+        self._token = store.spec.carry_spec.first if store.spec.carry_spec else None
+
+    def server_of(self, result: CallResult) -> str:
+        """Return the name of the server that has got a call, for findings."""
+        asked = self._store.spec.to or self._container
+        return f"{result.redirected_to} (through {asked})" if result.redirected_to else asked
 
     async def perform(
         self,
@@ -88,6 +95,7 @@ class ReadyClient:
         key = cast(int, request.key or 0)
 
         def work(session: Session) -> Value:
+            session.token = self._token
             if request.function == self._model.read:
                 if may_lag and self._is_behind_proxy:  # its only answer must not come from a stale replica
                     session.require_primary()
@@ -100,6 +108,8 @@ class ReadyClient:
         if request.argument is not None:
             self._store.sent[key, request.argument[1] if request.function == "cas" else request.argument] += 1
         result = await self._connection.call(work, timeout_s)
+        if result.outcome is Outcome.OK:  # an answer that comes after its timeout must not change the token
+            self._token = result.token
         if may_lag and request.function == self._model.read:
             result = self._as_empty_if_store_is_gone(result)
         self._check_values(key, result)
@@ -130,7 +140,9 @@ class ReadyClient:
         if numbers:
             self.wrong_values.append(WrongValue(key or None, str(min(numbers)), is_number=True))
         if isinstance(result.error, NotANumber):
-            self.wrong_values.append(WrongValue(key or None, str(result.error), is_number=False))
+            self.wrong_values.append(
+                WrongValue(key or None, str(result.error), is_number=False, lacks=result.error.lacks)
+            )
 
     async def _transact(
         self, transaction: Request, timeout_s: float, pause: Callable[[], Awaitable[None]] | None

@@ -21,6 +21,7 @@ from shoal.scenario.worlds.testbed import Testbed, Unsupported
 SESSIONS = {
     "consul": "consul:ConsulSession",
     "etcd": "etcd:EtcdSession",
+    "http": "http_store:HttpStoreSession",
     "mariadb": "mysql:MysqlSession",
     "mongodb": "mongodb:MongodbSession",
     "mysql": "mysql:MysqlSession",
@@ -50,6 +51,10 @@ class CallResult(NamedTuple):
     is_unexpected: bool = False
     """Whether no fault explains the error. The cause is a bug in the client, or a reply out of protocol."""
     numbers_read: tuple[int, ...] = ()
+    redirected_to: str = ""
+    """The host that has answered in place of the client's own server."""
+    token: Any = None
+    """What the client of an HTTP store carries to its next request, if the call has succeeded."""
 
 
 class ServerConnection:
@@ -102,7 +107,7 @@ class ServerConnection:
     async def _run_in_thread(self, work: Callable[[Session], object], timeout_s: float) -> CallResult:
         session = self._session
         assert session is not None, "the caller has connected"
-        session.timeout_s, session.numbers_read = timeout_s, []
+        session.timeout_s, session.numbers_read, session.redirected_to = timeout_s, [], ""
         try:
             async with asyncio.timeout(timeout_s + (GRACE_S if session.has_own_timeout else 0.0)):
                 result = await asyncio.wrap_future(self._thread.submit(_attempt, work, session))
@@ -113,14 +118,17 @@ class ServerConnection:
             raise
         if not isinstance(result.error, NoEffect | Unconfirmed | None):
             self.disconnect()
-        return result._replace(numbers_read=tuple(session.numbers_read))
+        return result._replace(
+            numbers_read=tuple(session.numbers_read), redirected_to=session.redirected_to, token=session.token
+        )
 
 
 def _attempt(work: Callable[[Session], object], session: Session) -> CallResult:
     try:
         return CallResult(Outcome.OK, work(session))
     except NotANumber as error:
-        return CallResult(Outcome.UNKNOWN, said=f"nobody wrote {error}", error=error)
+        said = f"{error} has no {error.lacks}" if error.lacks else f"nobody wrote {error}"
+        return CallResult(Outcome.UNKNOWN, said=said, error=error)
     except EXPECTED_ERRORS + session.fault_errors as error:
         outcome = Outcome.FAILED if isinstance(error, NoEffect) else Outcome.UNKNOWN
         return CallResult(outcome, said=" ".join(session.describe_error(error).split()), error=error)

@@ -16,9 +16,11 @@ from shoal.machine import timeouts
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.ready.access import Attempt, ServerAccess
+from shoal.scenario.ready.http_preparation import prepare_http_store
 from shoal.scenario.ready.members import MemberSearch
 from shoal.scenario.ready.session import AccessDenied, LoginUnusable, RoleHidden, Session
 from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.schema.systems import HTTP
 from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
 
@@ -61,9 +63,11 @@ async def prepare_store(
     within_s: float | None = None,
 ) -> WorkloadStore:
     """Create a workload's store, and look for its members among ``containers``. Raises StepFailed."""
-    spec = spec.for_deployment()
+    spec, within_s = spec.for_deployment(), START_S if within_s is None else within_s
+    if spec.system == HTTP:
+        return await prepare_http_store(spec, testbed, docker, within_s)
     access, members = ServerAccess(spec, testbed, docker), MemberSearch(spec, containers, testbed, docker)
-    system = _StartingSystem(access, testbed, START_S if within_s is None else within_s)
+    system = _StartingSystem(access, testbed, within_s)
     try:
         number = 0
         while True:

@@ -40,6 +40,10 @@ class NotPrimary(NoEffect):
         super().__init__("this server is not the primary")
 
 
+class NotServing(NoEffect):
+    """The server takes no connection, or says that it cannot serve a request now."""
+
+
 class StoreMissing(NoEffect):
     """The server has no such table, stream or znode. So it has none of the store's values."""
 
@@ -51,7 +55,9 @@ class Unconfirmed(Exception):
 class NotANumber(Exception):
     """A complete reply has a value that no client can have written. The message shows that value."""
 
-    def __init__(self, value: object = None, *, described: str = "") -> None:
+    def __init__(self, value: object = None, *, described: str = "", lacks: str = "") -> None:
+        self.lacks = lacks
+        """The place at which the reply should have had a value. The message then shows the whole reply."""
         if isinstance(value, bytes):
             with contextlib.suppress(UnicodeDecodeError):
                 value = value.decode()
@@ -154,6 +160,10 @@ class Session(ABC):
         """The values in the replies of the current call, even if it goes on to fail."""
         self.shards: tuple[str, ...] = ()
         """The tags with which the client spreads its keys over the shards. ``create_store`` chooses them."""
+        self.redirected_to = ""
+        """The host to which the server has sent the client in the current call, if any."""
+        self.token: Any = spec.carry_spec.first if spec.carry_spec else None
+        """What the next request carries. A confirmed operation replaces it with the token of its answer."""
 
     @abstractmethod
     def connect(self) -> None:

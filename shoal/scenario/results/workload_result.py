@@ -47,6 +47,8 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
     key: Any = None
     values: tuple[Any, ...] | None = None
     """The whole result, where ``result`` has its size. `--json` leaves it out."""
+    server: str = ""
+    """The server that a ready client has asked about a register."""
 
     @property
     def has_values(self) -> bool:
@@ -64,7 +66,16 @@ class OperationResult(msgspec.Struct, frozen=True, kw_only=True):
         result = self.result if self.values is None else self.values
         outcome, key = Outcome(self.outcome), "" if self.key is None else self.key
         return Operation(
-            self.client, self.function, key, self.argument, result, self.began, end, outcome, phase=self.phase
+            self.client,
+            self.function,
+            key,
+            self.argument,
+            result,
+            self.began,
+            end,
+            outcome,
+            self.server,
+            self.phase,
         )
 
     judged = to_judge_operation  # its name before 0.5.0
@@ -120,11 +131,18 @@ class UnwrittenValue(msgspec.Struct, frozen=True, kw_only=True):
     began: float
     ended: float
     """The times of the operation, which may have failed afterwards."""
+    server: str = ""
+    lacks: str = ""
+    """The place at which the reply should have had a value. Then ``shown`` is the whole reply."""
 
     def to_finding(self) -> Finding:
         """Return the finding, with one of the judge's kinds."""
-        place = "" if self.key is None else f" from key {self.key}"
-        sentence = f"{self.client} read {self.shown}{place} at {self.ended:.2f} s, which nobody wrote"
+        who, preposition = (
+            (f"{self.server} answered", "for") if self.server else (f"{self.client} read", "from")
+        )
+        place = "" if self.key is None else f" {preposition} key {self.key}"
+        problem = f"which has no value at {self.lacks}" if self.lacks else "which nobody wrote"
+        sentence = f"{who} {self.shown}{place} at {self.ended:.2f} s, {problem}"
         return Finding("value from nowhere" if self.is_number else "malformed answer", sentence, self.ended)
 
 

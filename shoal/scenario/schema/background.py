@@ -12,6 +12,8 @@ from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.models.table import FUNCTIONS, MODELS
 from shoal.scenario.schema.http_request import HttpRequest, Method, Statuses
 from shoal.scenario.schema.known_clients import KNOWN_CLIENTS, DatabaseClientPreset
+from shoal.scenario.schema.operations import ScenarioCarry
+from shoal.scenario.schema.operations import ScenarioCommand as ScenarioCommand
 from shoal.scenario.schema.systems import LOGIN_KEYS, SYSTEMS
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 
@@ -21,28 +23,8 @@ SETTLE_S = 30.0
 READY_TRANSACTION_EVERY_S = 0.02
 READY_REGISTERS = 3
 """With several registers, the final reads can tell a replica that has skipped a write from a slow one."""
-SYSTEM_KEYS = ("consistency", "port", *LOGIN_KEYS)
+SYSTEM_KEYS = ("consistency", "port", "carry", *LOGIN_KEYS)
 """The keys that only a workload with `system` has."""
-
-
-class ScenarioCommand(Struct, frozen=True, kw_only=True):
-    """The command that performs a workload operation, with regular expressions that interpret its output."""
-
-    command: tuple[str, ...] | str
-    """The program and its arguments, or a statement for `client`. Shoal fills in `{value}`, `{old}`, `{key}`
-    and `{client}`."""
-    ok: str = ""
-    """This pattern in the output confirms the operation, if the exit code is 0."""
-    failed: str = ""
-    """This pattern in the output means that the operation had no effect."""
-    values: str = ""
-    """Each match in a read's output, or its group, is one value. Without a match, the read is empty if the
-    output is blank or matches `ok`."""
-
-    @property
-    def command_words(self) -> tuple[str, ...]:
-        """The command as a tuple: a program and its arguments, or a single statement such as an SQL query."""
-        return (self.command,) if isinstance(self.command, str) else self.command
 
 
 class ScenarioClient(Struct, frozen=True, kw_only=True):
@@ -120,11 +102,14 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     model: ModelName = ""
     """The data type that the workload tests."""
     system: SystemName = ""
-    """Runs the workload with Shoal's ready client for this system, in place of your commands."""
+    """Runs the workload with Shoal's ready client for this system, in place of your commands. With `http`,
+    `write` and `read` describe its requests."""
     consistency: str | None = None
     """The guarantee that a ready client asks its system for. Each system has its own values."""
     port: int | None = None
     """The server's TCP port for a ready client; by default the usual port."""
+    carry: str | ScenarioCarry | None = None
+    """With `system: http`, the JSON field whose token each client sends back with its next request."""
     user: str | None = None
     """A ready client's user; by default from the server's variables."""
     password: str | None = None
@@ -224,6 +209,11 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
         return ScenarioClient(command=self.client) if isinstance(self.client, tuple) else self.client
 
     @property
+    def carry_spec(self) -> ScenarioCarry | None:
+        """The value of `carry` as a ScenarioCarry, even if the file gives only the name of a field."""
+        return ScenarioCarry(field=self.carry) if isinstance(self.carry, str) else self.carry
+
+    @property
     def client_count(self) -> int:
         """The total number of workload clients in all containers, or 0 if this traffic is not a workload."""
         return (
@@ -252,7 +242,7 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
 
     def for_deployment(self) -> ScenarioTraffic:
         """Return a workload that has `system`, without the keys that matter only once its clients run."""
-        kept = {key: getattr(self, key) for key in ("system", "model", "to", *SYSTEM_KEYS)}
+        kept = {key: getattr(self, key) for key in ("system", "model", "to", "write", "read", *SYSTEM_KEYS)}
         return ScenarioTraffic(source=self.source_containers, clients=1, **kept)
 
     def create_workload_model(self, rng: random.Random) -> WorkloadModel:

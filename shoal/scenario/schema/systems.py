@@ -21,6 +21,8 @@ class System(NamedTuple):
     """The Python package that the client imports."""
 
 
+HTTP = "http"
+"""The system whose requests the workload describes. Shoal knows nothing else about its servers."""
 LOGIN_KEYS = ("user", "password", "database")
 _KEY_VALUE_MODELS = ("set", "register", "cas-register")
 _SQL_MODELS = (*_KEY_VALUE_MODELS, "counter", "list-append")
@@ -50,6 +52,9 @@ SYSTEMS = {
         consistencies=("linearizable", "serializable"),
         images=("etcd",),
         programs=("etcd",),
+    ),
+    HTTP: System(
+        port=80, models=("register",), consistencies=("default",), images=(), programs=(), login_keys=()
     ),
     "mariadb": _MYSQL._replace(images=("mariadb",), programs=("mariadbd", "mariadbd-safe")),
     "mongodb": System(

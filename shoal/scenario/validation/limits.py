@@ -31,7 +31,7 @@ RANGES: dict[str, tuple[float, float]] = {
     "at": (0, model.DURATION_S_MAX),
 }
 """The lowest and the highest allowed value, by the key in the file."""
-VALUES = ("vary", "is", "is_not", "body", "answer", "variables")
+VALUES = ("vary", "is", "is_not", "body", "answer", "variables", "json", "first")
 """The keys of a lab or a scenario whose numbers are data, and not amounts."""
 
 

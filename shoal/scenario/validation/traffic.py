@@ -12,7 +12,9 @@ from shoal.scenario.models.table import (
 )
 from shoal.scenario.schema.background import CLIENTS_MAX as CLIENTS_MAX
 from shoal.scenario.schema.background import SYSTEM_KEYS, ScenarioTraffic
-from shoal.scenario.schema.systems import LOGIN_KEYS, SYSTEMS
+from shoal.scenario.schema.operations import REQUEST_KEYS
+from shoal.scenario.schema.systems import HTTP, LOGIN_KEYS, SYSTEMS
+from shoal.scenario.validation.http_store import http_store_problems
 
 KEYS_MAX = 1000
 WORKLOAD_KEYS = (
@@ -41,7 +43,8 @@ def traffic_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, ...], s
         yield from _ready_client_problems(spec)
     for key in SYSTEM_KEYS:
         if getattr(spec, key) is not None and not spec.system:
-            yield (key,), f'"{key}" belongs to a ready client: add system, such as "system: postgres"'
+            example = HTTP if key == "carry" else "postgres"
+            yield (key,), f'"{key}" belongs to a ready client: add system, such as "system: {example}"'
     if spec.model:
         yield from _workload_problems(spec)
         return
@@ -78,8 +81,17 @@ def _ready_client_problems(spec: ScenarioTraffic) -> Iterator[tuple[tuple[str, .
     for key in LOGIN_KEYS:
         if getattr(spec, key) is not None and key not in system.login_keys:
             yield (key,), f"{client} has no {key}: leave this out"
+    if spec.system == HTTP:
+        yield from http_store_problems(spec)
+    elif spec.carry is not None:
+        yield ("carry",), f'{client} carries no token: "carry" belongs to "system: http"'
     for key in (*FUNCTIONS, "client"):
-        if getattr(spec, key) is not None:
+        if getattr(spec, key) is None:
+            continue
+        if spec.system == HTTP:
+            if key not in ("write", "read"):
+                yield (key,), f'{client} has only the requests write and read: leave out "{key}"'
+        else:
             yield (key,), f'{client} brings its own commands: leave out either "{key}" or "system"'
 
 
@@ -175,6 +187,11 @@ def _statement_problems(spec: ScenarioTraffic, statement: tuple[str, ...] | str)
 
 def _command_problems(spec: ScenarioTraffic, function: str) -> Iterator[str]:
     command, model = spec.command_of(function), MODELS[spec.model]
+    for key in REQUEST_KEYS:
+        if getattr(command, key) is not None:
+            yield f'"{key}" describes an HTTP request: add "system: http" to the workload'
+    if not isinstance(command.ok, str) or not isinstance(command.failed, str):
+        yield "ok and failed are patterns for the output of a command: put them between quotes"
     if not "".join(command.command_words).strip():
         yield "a command has at least the name of a program"
     yield from _statement_problems(spec, command.command)
@@ -193,7 +210,7 @@ def _command_problems(spec: ScenarioTraffic, function: str) -> Iterator[str]:
             yield f'{function} needs "{name}" in one of its arguments'
     if command.values and function != model.read:
         yield f"{function} returns no values: leave out values"
-    for pattern in filter(None, (command.ok, command.failed, command.values)):
+    for pattern in filter(None, (command.ok_pattern, command.failed_pattern, command.values)):
         try:
             compile_pattern(pattern, by_line=True, groups_max=1 if pattern is command.values else None)
         except ValueError as error:

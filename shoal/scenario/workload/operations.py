@@ -46,6 +46,7 @@ class _CommandReply(NamedTuple):
     said: str = ""
     is_late: bool = False
     is_unsent: bool = False
+    server: str = ""
 
 
 class OperationRunner:
@@ -99,7 +100,7 @@ class OperationRunner:
         operations.append(operation)
         is_final_read = phase in ("final", "marker") and operation.kind == "read"
         timeout_s = max(spec.timeout_s, FINAL_READ_S, spec.settle_s) if is_final_read else spec.timeout_s
-        reply, said, *_ = await self._perform(client, request, timeout_s, phase)
+        reply, said, *_, server = await self._perform(client, request, timeout_s, phase)
         operation = structs.replace(
             operation,
             result=reply.result,
@@ -107,10 +108,13 @@ class OperationRunner:
             outcome=reply.outcome.value,
             said=said,
             is_unreadable=reply.is_unreadable,
+            server=server,
         )
         if isinstance(client.program, ReadyClient):
             self._recording.unwritten_values += (
-                UnwrittenValue(client=client.name, began=began, ended=operation.ended, **value._asdict())
+                UnwrittenValue(
+                    client=client.name, began=began, ended=operation.ended, server=server, **value._asdict()
+                )
                 for value in client.program.wrong_values
             )
         if isinstance(client.program, PersistentClientProcess) and (
@@ -133,7 +137,9 @@ class OperationRunner:
             elif result.outcome is Known.OK:
                 self.elements += sum(len(values) for verb, _, values in result.value if verb == "r")
             reply = OperationReply(result.outcome, result.value, isinstance(result.error, NotANumber))
-            return _CommandReply(reply, result.said[:SAID_MAX])
+            # The other models can spread one operation over several servers.
+            server = client.program.server_of(result) if self._model.write_replaces else ""
+            return _CommandReply(reply, result.said[:SAID_MAX], server=server)
         work = self._run_transaction if request.function == TRANSACTION else self._execute_operation_command
         return await work(client, request, timeout_s)
 

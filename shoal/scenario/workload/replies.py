@@ -107,10 +107,10 @@ def interpret_reply(
         return OperationReply(Outcome.UNKNOWN)
     stdout = strip_redis_redirect_lines(stdout)
     text, aside = (stdout, stderr) if stdout.strip() else (stderr or stdout, "")
-    is_ok = bool(command.ok and _output_matches_pattern(command.ok, stdout, stderr))
-    if command.failed and _output_matches_pattern(command.failed, stdout, stderr):
+    is_ok = bool(command.ok_pattern and _output_matches_pattern(command.ok_pattern, stdout, stderr))
+    if command.failed_pattern and _output_matches_pattern(command.failed_pattern, stdout, stderr):
         return OperationReply(Outcome.UNKNOWN if is_ok and not code else Outcome.FAILED)
-    if code or (command.ok and not is_ok):
+    if code or (command.ok_pattern and not is_ok):
         return OperationReply(Outcome.UNKNOWN)
     if not is_ok and (_ERROR.search(aside) or _WARNING.search(aside)):
         return OperationReply(Outcome.UNKNOWN, is_unreadable=not _ERROR.search(aside))
@@ -151,7 +151,7 @@ def _parse_read_reply(shape: Shape, command: ScenarioCommand, text: str) -> Oper
     elif command.values:
         pattern = compile_pattern(command.values, by_line=True)
         words = [found.group(pattern.groups) or "" for found in pattern.finditer(text)]
-        if not command.ok and (not words or _ERROR.search(text)):
+        if not command.ok_pattern and (not words or _ERROR.search(text)):
             return None  # an error reply would look like an empty or a short result
     else:
         array = _ARRAY.fullmatch(text)

@@ -12,7 +12,7 @@ from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.ready.primaries import PrimaryRecord, PrimaryTracker
 from shoal.scenario.results.stores import StoreResult
-from shoal.scenario.schema.systems import SYSTEMS
+from shoal.scenario.schema.systems import HTTP, SYSTEMS
 from shoal.scenario.worlds.testbed import Testbed
 
 SAME_AIM_S = 1.0
@@ -31,8 +31,8 @@ class StoreObserver:
         self._aim, self._aim_holds_until = "", -math.inf
 
     def follow(self, store: WorkloadStore) -> None:
-        """Begin to follow a store's primaries, if it has several members."""
-        if len(store.members) > 1 and self._tracker_of(store) is None:
+        """Begin to follow a store's primaries, if it has several members that tell their roles."""
+        if store.spec.system != HTTP and len(store.members) > 1 and self._tracker_of(store) is None:
             self._trackers.append(tracker := PrimaryTracker(store, self._testbed, self._docker, self._faults))
             self._tasks.start(tracker.follow(), f"primaries of {store.name}")
 

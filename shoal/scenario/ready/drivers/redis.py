@@ -222,7 +222,9 @@ class RedisSession(Session):
         if _error_code(replies[0]) == "MOVED":
             host, _, port = replies[0].detail.partition(" ")[2].rpartition(":")  # SLOT HOST:PORT
             self._owners[name] = host or server[0], int(port)
-            replies = self._exchange(self._owners[name], commands, parse)
+            server = self._owners[name]
+            replies = self._exchange(server, commands, parse)
+        self.redirected_to = "" if server == self.tunnels.server else server[0]
         if _error_code(replies[0]) == "READONLY" and self.consistency != "local":
             self._is_primary = False
             raise NotPrimary

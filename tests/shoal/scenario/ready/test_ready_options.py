@@ -11,7 +11,7 @@ import shoal
 from shoal.cluster.testbed.refusals import check_scenario_is_playable
 from shoal.scenario.files.load import ScenarioError, load, parse
 from shoal.scenario.files.secret_references import with_secret_references
-from shoal.scenario.schema.systems import SYSTEMS
+from shoal.scenario.schema.systems import HTTP, SYSTEMS
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.scripting.session import Refused
 
@@ -70,7 +70,7 @@ def test_check_suggests_a_client_for_each_untested_server(tmp_path):
     ]
 
 
-@pytest.mark.parametrize("system", SYSTEMS)
+@pytest.mark.parametrize("system", [name for name in SYSTEMS if name != HTTP])
 def test_a_missing_driver_is_named_before_anything_starts(system, monkeypatch):
     scenario = parse(
         f"title: t\ncompose: c.yaml\nlasts: 1s\ntraffic: [{{system: {system}, model: set, from: db}}]"

@@ -103,7 +103,7 @@ def test_a_negative_counter_is_more_than_a_loss():
 
 def test_a_kept_run_and_its_export_fail_as_the_run_did(tmp_path):
     result = played(Case("redis", "register", "other bytes")).result
-    assert result.sentence.startswith(r"db read 'a\x00b' from key ")
+    assert result.sentence.startswith(r"db answered 'a\x00b' for key ")
     (tmp_path / "verdict.json").write_text(json.dumps({"workloads": [result.as_json()]}))
     write_history(tmp_path, ((result.name, operation) for operation in result.operations))
     (exported := tmp_path / "jepsen.json").write_text("\n".join(export_for_jepsen(result, result.basis)))

@@ -20,7 +20,7 @@ from shoal.scenario.models.base import Request
 from shoal.scenario.ready import connection
 from shoal.scenario.ready.session import AccessDenied, NoEffect, NotPrimary, Tunnels, Unconfirmed
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.schema.systems import SYSTEMS
+from shoal.scenario.schema.systems import HTTP, SYSTEMS
 from tests.support.ready_servers import LOGINS, PASSWORD, running_server
 from tests.support.waiting import TIMEOUT_S, until
 
@@ -153,7 +153,7 @@ async def check_refusals_of_redis(server, connect):
     await send("REPLICAOF", "NO", "ONE")
 
 
-@pytest.mark.parametrize("system", SYSTEMS)
+@pytest.mark.parametrize("system", [name for name in SYSTEMS if name != HTTP])
 async def test_a_client_tells_confirmed_failed_and_unknown_operations_apart(system, connect, tmp_path):
     with running_server(system, tmp_path) as server:
         await check_models(server, connect)

@@ -8,7 +8,12 @@ from dataclasses import dataclass, replace
 
 from shoal.scenario.schema.systems import SYSTEMS
 
-PAIRS = [(system, model) for system in SYSTEMS if system != "mariadb" for model in SYSTEMS[system].models]
+PAIRS = [
+    (system, model)
+    for system in SYSTEMS
+    if system not in ("http", "mariadb")
+    for model in SYSTEMS[system].models
+]
 """Each driver with each of its models. MariaDB has MySQL's driver."""
 WRONG_VALUES: dict[str, tuple[bytes | None, str]] = {
     "a wrong number": (b"987654321", "987654321"),
