@@ -11,6 +11,7 @@ Each row below shows a module and its job:
     linearizability.py  is there one order of all operations that explains all responses?
     sets.py, counters.py, queues.py   fast checkers for these models, helped by witness.py
     search.py           the general search for any model, with step and memory limits
+    causal_order.py     which reads return a value that was overwritten in their causal past?
     transactions.py     aborted reads, contradicting lists, lost appends
     isolation/          cycles of transactions, and the levels of isolation that a history allows
     logs.py             lost, skipped, doubled and reordered messages of logs with offsets

@@ -10,7 +10,7 @@ from shoal.scenario.models.table import MODELS
 
 REPLICAS = ("aa", "bb", "cc")
 LASTS_S, SETTLE_S = 2, 2
-REGISTERS, QUEUES = ("register", "cas-register"), ("queue", "total-queue")
+REGISTERS, QUEUES = ("register", "cas-register", "causal"), ("queue", "total-queue")
 WITH_KEYS = (*REGISTERS, "list-append")
 OF_ALL = {"right": "passed", "loses replies": "passed", "invents": "failed", "forgets": "failed"}
 """How the whole store can behave, with the verdict that it deserves."""
@@ -29,6 +29,8 @@ OF_ONE_REPLICA = {
 
 def can_behave(model, behaviour):
     """Return whether a behaviour means anything in a model."""
+    if model == "causal":  # its keys come and go, and it has no markers: see tests/tools/known_truth/causal
+        return behaviour in OF_ALL
     if behaviour == "reverses":
         return model in ("log", "list-append")
     if behaviour == "drops every other":

@@ -171,6 +171,8 @@ def test_every_front_end_has_the_true_verdict(case, seed, tmp_path):
         transactions = [*map(as_transaction, history)]
         words["rw-register"] = in_files(jepsen.lines(transactions), "rw-register", tmp_path)
         words["txn-rw-register"] = in_maelstrom(transactions, "rw-register")
+    if behaviour == "forgets" and model == "causal":
+        truth = "passed"  # unless it is known to be final, the read of a new client may be stale
     if behaviour == "forgets" and model in MAY_LAG:
         has_shown_all = model == "log" and any(
             len(read.result or ()) == workload["confirmed"] for read in history

@@ -10,6 +10,7 @@ objects.py       judges registers, counters, sets, queues and locks
 streams.py       judges logs and unordered queues
 databases.py     judges transactions; serial_order.py searches for their order
 eventual.py      judges eventually consistent sets and counters
+causal.py        judges causally consistent registers
 missing.py       finds the confirmed writes that a final read lacks
 final_reads.py   reports lost and duplicated writes
 replicas.py      finds replicas that have diverged

@@ -19,6 +19,7 @@ from shoal.judge.by_model.replicas import (
     find_order_conflicts,
     find_skipped_writes,
     find_stalled_replicas,
+    find_unconverged_replicas,
     unwrap_single_read_transaction,
 )
 from shoal.judge.by_model.terms import (
@@ -46,6 +47,8 @@ INVENTIONS = frozenset(
     }
 )
 """The kinds of finding and anomaly in which a read returns a value too many, which lag cannot explain."""
+MOVING_CLIENT = "client "
+"""How the name of a client begins that goes from replica to replica. No container has such a name."""
 BEST_FIRST = ("passed", "undecided", "failed")
 
 
@@ -71,7 +74,7 @@ def judge_with_final_reads(
         if reason := _describe_writes_on_down_containers(confirmed, ending, lost):
             lost, reasons = None, [reason]
         else:
-            losses.append(_lost_write_finding(final, len(confirmed), lost))
+            losses.append(_lost_write_finding(model, final, len(confirmed), lost))
     elif lost is not None and lost.doubt:
         reasons.append(lost.doubt)
         lost = None
@@ -83,7 +86,9 @@ def judge_with_final_reads(
         differences += itertools.islice(
             itertools.chain(orders, find_skipped_writes(model, whole, final, ending.settle_s)), 1
         )
-        if ending.is_intact and not (differences or losses):
+        if ending.is_intact and model.converges:
+            differences += find_unconverged_replicas(final, ending.settle_s)
+        elif ending.is_intact and not (differences or losses):
             differences += itertools.islice(find_stalled_replicas(model, whole, final, ending.settle_s), 1)
     if differences:
         reasons = [*_why_final_reads_are_incomplete(final, ending)]
@@ -205,14 +210,26 @@ def _describe_writes_on_down_containers(
 
 def _container_of(operation: Operation) -> str:
     """Return the container in which an operation's client ran: "db" for the client "db" or "db/2"."""
+    if operation.client.startswith(MOVING_CLIENT):
+        return operation.server
     return operation.client.partition("/")[0]
 
 
-def _lost_write_finding(final: ReplicaReadComparison, confirmed: int, lost: MissingWrites) -> Finding:
+def _lost_write_finding(
+    model: WorkloadModelJudge, final: ReplicaReadComparison, confirmed: int, lost: MissingWrites
+) -> Finding:
     least, are = "" if lost.writes else "at least ", "was" if lost.number == 1 else "were"
     sentence = f"{least}{lost.number:,} of {counted(confirmed, 'confirmed write')} {are} lost"
     at = max(read.end for reads in final.answers.values() for read in reads.values())
-    return Finding("lost write", sentence + describe_missing_writes(lost), at, lost.writes[:1])
+    sentence += describe_missing_writes(lost)
+    first = min(lost.writes, key=lambda write: write.end, default=None)
+    if first is not None and first.server and not model.has_lists:
+        register = "the register" if first.key == "" else f"key {first.key}"
+        sentence += (
+            f"; at the end, {register} is as before the write of {written_key_value_pairs(first)[0][1]}: "
+        )
+        sentence += final.describe_answers(first.key)
+    return Finding("lost write", sentence, at, lost.writes[:1])
 
 
 def judge_duplicated_values(history: Operations) -> tuple[int, Verdict]:

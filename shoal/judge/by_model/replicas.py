@@ -15,6 +15,7 @@ from typing import TypeAlias
 
 from shoal.judge.by_model.missing import confirmed_writes, written_key_value_pairs
 from shoal.judge.by_model.terms import MissingWrites, Operations, WorkloadModelJudge
+from shoal.judge.explanations import format_value
 from shoal.judge.history import Operation, Outcome, Phase
 from shoal.judge.isolation.anomalies import describe_transaction_steps
 from shoal.judge.jepsen import TRANSACTION
@@ -37,6 +38,7 @@ class ReplicaReadComparison:
 
     def __init__(self, model: WorkloadModelJudge, history: Operations, phase: Phase) -> None:
         self._model = model
+        self._indexed_missing = model.index_missing(history) if model.index_missing else None
         self._by_key: dict[Hashable, list[Operation]] = {}
         last: dict[str, dict[Hashable, Operation]] = {}
         for operation in history:
@@ -58,6 +60,8 @@ class ReplicaReadComparison:
 
     def writes_missing_from_read(self, read: Operation) -> MissingWrites:
         """Return the confirmed writes to ``read.key`` that are missing from the read's result."""
+        if self._indexed_missing is not None:
+            return self._indexed_missing(read)
         if self._model.missing is None:
             raise ValueError("this model has no final reads")
         return self._model.missing(self._by_key.get(read.key, ()), read)
@@ -89,6 +93,17 @@ class ReplicaReadComparison:
         ]
         everything = set().union(*contents)
         return sum(len(everything - content) for content in contents)
+
+    def describe_answers(self, key: Hashable) -> str:
+        """Tell what the replicas have in a register, as in "n1 and n2 answer 7, but n3 answers 5"."""
+        by_value: dict[str, list[str]] = {}
+        for name, reads in self.answers.items():
+            if key in reads:
+                by_value.setdefault(format_value(reads[key].result), []).append(name)
+        return ", but ".join(
+            f"{', '.join(others)} and {last} answer {value}" if others else f"{last} answers {value}"
+            for value, (*others, last) in by_value.items()
+        )
 
     def group_replicas_by_state(self) -> list[list[str]]:
         """Group the names of the containers whose reads returned the same data, the largest group first."""
@@ -206,6 +221,27 @@ def find_stalled_replicas(
             f"concurrent or not confirmed; {ALLOW}"
         )
         yield Finding("replicas differ", sentence, read.end, (read,), cause=STAY_APART, symptom="unconfirmed")
+
+
+def find_unconverged_replicas(final: ReplicaReadComparison, settle_s: float) -> Iterator[Finding]:
+    """Yield a finding if replicas of registers, which have come no closer for ``settle_s``, still differ."""
+    if final.unanswered:
+        return
+    by_key: dict[Hashable, dict[Hashable, Operation]] = {}
+    for reads in final.answers.values():
+        for key, read in reads.items():
+            by_key.setdefault(key, {}).setdefault(read.result, read)
+    if differing := [key for key in by_key if len(by_key[key]) > 1]:
+        first, other, *_ = by_key[differing[0]].values()
+        key = "" if first.key == "" else f" for key {first.key}"
+        more = f"; they differ in {len(differing):,} of {len(by_key):,} keys" if differing[1:] else ""
+        sentence = (
+            f"the replicas differ: {final.describe_answers(first.key)}{key}, "
+            f"even after {settle_s:g} s without faults or writes (`settle`){more}"
+        )
+        yield Finding(
+            "replicas differ", sentence, max(first.end, other.end), (first, other), cause=STAY_APART
+        )
 
 
 def _has_come_closer(

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-from shoal.judge.by_model import databases, missing, objects, streams
+from shoal.judge.by_model import causal, databases, missing, objects, streams
 from shoal.judge.by_model.final_reads import (
     judge_duplicated_values,
     judge_with_final_reads,
@@ -34,6 +34,12 @@ JUDGES = {
         missing.missing_register_writes,
         missing.has_register_replica_caught_up,
         has_initial=True,
+    ),
+    "causal": WorkloadModelJudge(
+        causal.judge_causal,
+        {"write": "any", "read": "any"},
+        index_missing=causal.index_overwritten_values,
+        converges=True,
     ),
     "counter": WorkloadModelJudge(
         objects.judge_counter,

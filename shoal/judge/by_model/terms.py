@@ -89,3 +89,7 @@ class WorkloadModelJudge(NamedTuple):
     has_order: bool = False
     """Whether all replicas must have these values in the same order."""
     has_initial: bool = False
+    index_missing: Callable[[Operations], Callable[[Operation], MissingWrites]] | None = None
+    """Takes the place of ``missing`` if the operations on other keys matter. It gets the whole history."""
+    converges: bool = False
+    """Whether the replicas may differ during the run, and promise only to agree at its end."""

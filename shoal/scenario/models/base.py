@@ -52,6 +52,8 @@ class WorkloadModel:
     """Whether a read removes what it returns."""
     write_replaces: ClassVar[bool] = False
     """Whether a write hides the earlier writes of its key."""
+    has_moving_clients: ClassVar[bool] = False
+    """Whether a client that has a token to carry goes from replica to replica."""
     has_checkups: ClassVar[bool] = False
     """Whether one read returns all writes, so that a read after each recovery can date a loss."""
     prints_counts: ClassVar[bool] = False
@@ -91,6 +93,9 @@ class WorkloadModel:
     def choose_next_read(self) -> Request | None:
         """Choose the next operation of a client that only reads; None if there is nothing to read yet."""
         return Request(self.read)
+
+    def note_move(self, client: str) -> None:
+        """Note that a client has gone to another replica, if the model ``has_moving_clients``."""
 
     def kind_of(self, function: str, argument: Any) -> Kind:
         """Classify the operation named ``function`` as either "read" or "write"."""

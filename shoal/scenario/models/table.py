@@ -6,6 +6,7 @@ To add a model, subclass WorkloadModel, list the class here, and add its checker
 from __future__ import annotations
 
 from shoal.scenario.models.base import WorkloadModel
+from shoal.scenario.models.causal import CausalModel
 from shoal.scenario.models.growing import AtLeastOnceQueueModel, CounterModel, QueueModel, SetModel
 from shoal.scenario.models.lists import AppendOnlyLogModel, ListAppendModel
 from shoal.scenario.models.lock import LockModel
@@ -21,6 +22,7 @@ _ROWS: tuple[type[WorkloadModel], ...] = (
     AtLeastOnceQueueModel,
     AppendOnlyLogModel,
     ListAppendModel,
+    CausalModel,
 )
 MODELS = {model.name: model for model in _ROWS}
 _KEYS = {model.name: model.functions | model.optional for model in _ROWS}

@@ -67,7 +67,9 @@ class ReadyClient:
         )
         self._is_behind_proxy = store.is_behind_proxy(container)
         self._now, self._is_follower_until = testbed.now, -math.inf
-        self._token = store.spec.carry_spec.first if store.spec.carry_spec else None
+        self.first_token = store.spec.carry_spec.first if store.spec.carry_spec else None
+        self.token = self.first_token
+        """What it carries from an answer to its next request."""
 
     def server_of(self, result: CallResult) -> str:
         """Return the name of the server that has got a call, for findings."""
@@ -95,7 +97,8 @@ class ReadyClient:
         key = cast(int, request.key or 0)
 
         def work(session: Session) -> Value:
-            session.token = self._token
+            # A final read shows what the replica has, and not what a token makes it fetch or wait for.
+            session.token = self.first_token if may_lag else self.token
             if request.function == self._model.read:
                 if may_lag and self._is_behind_proxy:  # its only answer must not come from a stale replica
                     session.require_primary()
@@ -109,7 +112,7 @@ class ReadyClient:
             self._store.sent[key, request.argument[1] if request.function == "cas" else request.argument] += 1
         result = await self._connection.call(work, timeout_s)
         if result.outcome is Outcome.OK:  # an answer that comes after its timeout must not change the token
-            self._token = result.token
+            self.token = result.token
         if may_lag and request.function == self._model.read:
             result = self._as_empty_if_store_is_gone(result)
         self._check_values(key, result)

@@ -118,15 +118,15 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     """The database in which a ready client creates its table or collection."""
     clients: int | None = None
     """The number of clients in each container. The default is 2, or 5 for list-append. It is 1 for the
-    ready clients of several members of Consul, etcd, NATS or ZooKeeper."""
+    ready clients of several members of Consul, etcd, NATS, ZooKeeper or a register over HTTP."""
     readers: int | None = None
     """The number of further clients in each container that only read. They go on while writes hang. The
     default is 0."""
     client: tuple[str, ...] | ScenarioClient | None = None
     """A long-running program, such as `psql`, that gets the operations on its stdin."""
     keys: int | None = None
-    """How many values of `{key}` are in use at a time. The default is 5 for list-append, and 3 for registers
-    with `system`."""
+    """How many values of `{key}` are in use at a time. The default is 5 for list-append, and 3 for causal and
+    for registers with `system`."""
     appends: int | None = None
     """How many appends list-append makes to each key; by default 32."""
     pause: Seconds | None = None
@@ -192,7 +192,12 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     def clients_per_container(self) -> int:
         """The number of clients in each container: `clients`, or its default."""
         usual = min(MODELS[self.model].clients, max(1, CLIENTS_MAX // max(1, len(self.source_containers))))
-        if self.system and not SYSTEMS[self.system].has_one_writer and len(self.source_containers) > 1:
+        has_several_writers = bool(self.system) and not SYSTEMS[self.system].has_one_writer
+        if (
+            has_several_writers
+            and len(self.source_containers) > 1
+            and not MODELS[self.model].has_moving_clients
+        ):
             usual = 1
         return usual if self.clients is None else self.clients
 

@@ -27,13 +27,15 @@ class ScenarioRule(Struct, frozen=True, kw_only=True):
     counted: Literal["containers", "lines"] = "containers"
     """Whether `at_most` and `at_least` count containers or matching lines."""
     model: ModelName = ""
-    """The data type for which the history that your clients print must be linearizable."""
+    """The data type for which the history that your clients print must be linearizable, or `causal`."""
     containers: tuple[str, ...] = ()
     """The containers whose output is judged; by default all."""
 
 
 def describe_rule(rule: ScenarioRule) -> str:
     """Describe a rule in a few words."""
+    if rule.model == "causal":
+        return "causal consistency"
     if rule.model:
         return f"linearizability as a {rule.model}"
     limits = (("at most", rule.at_most), ("at least", rule.at_least))

@@ -54,7 +54,12 @@ SYSTEMS = {
         programs=("etcd",),
     ),
     HTTP: System(
-        port=80, models=("register",), consistencies=("default",), images=(), programs=(), login_keys=()
+        port=80,
+        models=("register", "causal"),
+        consistencies=("default",),
+        images=(),
+        programs=(),
+        login_keys=(),
     ),
     "mariadb": _MYSQL._replace(images=("mariadb",), programs=("mariadbd", "mariadbd-safe")),
     "mongodb": System(

@@ -13,6 +13,7 @@ import random
 from collections.abc import Callable, Collection
 from dataclasses import replace
 
+from shoal.judge.by_model.final_reads import MOVING_CLIENT
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
@@ -20,11 +21,13 @@ from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.models.base import Request
 from shoal.scenario.ready.client import ReadyClient
+from shoal.scenario.ready.drivers.http_store import key_name
 from shoal.scenario.ready.preparation import take_store
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.schema.systems import SYSTEMS
+from shoal.scenario.schema.systems import HTTP, SYSTEMS
 from shoal.scenario.workload.checkups import CheckupReader
+from shoal.scenario.workload.moving import MovingClient
 from shoal.scenario.workload.operations import NEW_KEY, Client, OperationRunner
 from shoal.scenario.workload.pace import SLOWED_S, Pace
 from shoal.scenario.workload.programs import (
@@ -45,6 +48,8 @@ OPEN_MAX = 96
 BLOCK, BLOCKS = 1_000_000, 2_000
 """The size and number of the ranges from which a run draws unique values. All fit into 32 signed bits."""
 PAUSED = "clients paused while too many commands hung, which can lengthen the times without success"
+STAYED = "without `carry`, each client stayed at one replica"
+NOTHING_TO_CARRY = "a write was confirmed without a token in the place that `carry` names"
 
 
 class WorkloadRunner:
@@ -72,6 +77,7 @@ class WorkloadRunner:
         )
         self._checkups = CheckupReader(self._recording, faults, testbed.now)
         self._clients: dict[str, Client] = {}
+        self._moving_names = (f"{MOVING_CLIENT}{number}" for number in itertools.count(1))
         self.store: WorkloadStore | None = None
         """What was prepared for its ready clients."""
         self.on_store: Callable[[WorkloadStore], None] = lambda _: None
@@ -125,7 +131,8 @@ class WorkloadRunner:
                 if self.spec.system:
                     self.store = await take_store(self.spec, self._testbed, self._docker)
                     self.on_store(self.store)
-                if self._model.begins_empty:
+                self._note_conditions()
+                if self._model.begins_empty and self.spec.system != HTTP:  # whose keys are random
                     await self._check_initially_empty()
                 containers = [
                     name
@@ -193,6 +200,14 @@ class WorkloadRunner:
 
     # -- the clients ------------------------------------------------------------------------------
 
+    def _note_conditions(self) -> None:
+        if self.store is not None and self.spec.system == HTTP:
+            self._recording.notes[f"the store knows key 1 as {key_name(self.store.name, 1)}, and so on"] = (
+                None
+            )
+        if self._model.has_moving_clients and self.spec.carry is None:
+            self._recording.notes[STAYED] = None
+
     def _get_or_create_client(self, name: str, container: str) -> Client:
         if name not in self._clients:
             self._clients[name] = Client(name, container, self._create_command_executor(container))
@@ -202,12 +217,16 @@ class WorkloadRunner:
         self, container: str
     ) -> ExecPerOperationClient | PersistentClientProcess | ReadyClient:
         if self.store is not None:
-            return ReadyClient(self.store, container, self._testbed, self._docker, self._stop_clients)
+            return self._create_ready_client(container)
         if self.spec.client_spec is None:
             return ExecPerOperationClient(container, self._docker, self._tasks)
         return PersistentClientProcess(
             container, self.spec.client_spec, self._docker, self._testbed, self._starts[container]
         )
+
+    def _create_ready_client(self, container: str) -> ReadyClient:
+        assert self.store is not None, "run_clients has taken it"
+        return ReadyClient(self.store, container, self._testbed, self._docker, self._stop_clients)
 
     def _stop_clients(self, reason: str) -> None:
         """Keep the workload from passing. Its history stays valid, so the final reads still follow."""
@@ -229,7 +248,13 @@ class WorkloadRunner:
         spec = self.spec
         place = number // len(spec.source_containers) + 1
         name = f"{container}/{place}" if spec.clients_per_container > 1 or spec.readers else container
-        client = self._get_or_create_client(name, container)
+        moving = None
+        if self._model.has_moving_clients and spec.carry is not None:
+            moving = MovingClient(
+                container, spec.source_containers, self._moving_names, self._create_ready_client, self._rng
+            )
+            self._clients[moving.client.name] = moving.client
+        client = moving.client if moving else self._get_or_create_client(name, container)
         at, unknown_in_a_row = self.pace.first_time(number, self._testbed.now()), 0
         if spec.system and place <= spec.clients_per_container:
             at = self._testbed.now()  # such short operations overlap only if they begin together
@@ -240,11 +265,11 @@ class WorkloadRunner:
             ) and hanging >= OPEN_MAX // all_clients():
                 self._recording.notes[PAUSED] = None
                 at = max(at, self._testbed.now() + ROUND_S / 10)
-            elif container in self.pace.slowed and self._testbed.now() % SLOWED_S > ROUND_S:
+            elif client.container in self.pace.slowed and self._testbed.now() % SLOWED_S > ROUND_S:
                 at = max(at, self._testbed.now() + ROUND_S / 2)
             elif place > spec.clients_per_container:
                 if read := self._model.choose_next_read():
-                    await self._operations.send_and_record(client, read)
+                    client = self._move(client, moving, await self._operations.send_and_record(client, read))
             else:
                 operation = await self._operations.send_and_record(
                     client, self._model.choose_next_operation(name)
@@ -257,7 +282,21 @@ class WorkloadRunner:
                     if await self._checkups.read_if_due(client):
                         at = self._testbed.now()
                     elif not self._checkups.in_flight:
-                        confirmed(operation.began, container)
+                        confirmed(operation.began, client.container)
+                client = self._move(client, moving, operation)
+
+    def _move(self, client: Client, moving: MovingClient | None, operation: OperationResult) -> Client:
+        """Return the client that makes the operation after this one."""
+        if moving is None:
+            return client
+        if (operation.kind, operation.outcome) == ("write", "ok") and not moving.has_token:
+            self._recording.notes[NOTHING_TO_CARRY] = None
+        del self._clients[client.name]
+        client = moving.move_after(operation)
+        if client.container != operation.container:
+            self._model.note_move(client.name)
+        self._clients[client.name] = client
+        return client
 
     async def _check_initially_empty(self) -> None:
         """Read the system before the first write, and stop the workload if it holds data of an earlier run.

@@ -50,8 +50,12 @@ def push(peer):
 def merge(other):
     for key, entry in other["data"].items():
         own = state["data"].get(key)
-        is_concurrent = own and not has_seen(other["clock"], {own[1]: own[2]})
-        if own is None or (entry > own and not (BEHAVIOUR == "keeps-its-own" and is_concurrent)):
+        if own is not None and BEHAVIOUR == "keeps-its-own":  # if the two are concurrent
+            is_new = not has_seen(state["clock"], {entry[1]: entry[2]})
+            wins = is_new and has_seen(other["clock"], {own[1]: own[2]})
+        else:
+            wins = own is None or entry > own
+        if wins:
             state["data"][key] = entry
     for name, count in other["clock"].items():
         state["clock"][name] = max(count, state["clock"].get(name, 0))
