@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import posixpath
 import re
 from collections.abc import Sequence
 
 from ..errors import NotFound
 from ..images.content import FilesToCopyIntoImage, Permissions
+from ..model.image import ImageBaseAndLayers
 from .dockerfile import Instruction, InstructionError
 from .settings import absolute_path
 from .step import BuildStepInputs, PreparedBuildStep, parse_file_mode
@@ -34,9 +36,9 @@ async def prepare_copy(step: BuildStepInputs) -> PreparedBuildStep:
     Return the step's inputs for the cache key, and a function that builds its layer. Raises NodeError.
     """
     *sources, last = source_and_destination_paths(step.instruction)
-    selections = [await _collect_source_files(step, source) for source in sources]
     written = step.value_of(last)
     destination = absolute_path(written, step.image.container_defaults)
+    selections = [await _collect_source_files(step, source, destination) for source in sources]
     is_folder = posixpath.basename(written) in ("", ".", "..") or step.boolean_flag("parents")
     if is_folder or sum(selection.matches for selection in selections) != 1:
         destination += "/"
@@ -55,7 +57,7 @@ def _parse_permissions(text: str) -> Permissions:
     return parse_file_mode(text) if text else None
 
 
-async def _collect_source_files(step: BuildStepInputs, word: str) -> FilesToCopyIntoImage:
+async def _collect_source_files(step: BuildStepInputs, word: str, destination: str) -> FilesToCopyIntoImage:
     files, adds = step.files, step.instruction.verb == "ADD"
     for heredoc in step.instruction.heredocs:
         if heredoc.marker == word:
@@ -79,11 +81,22 @@ async def _collect_source_files(step: BuildStepInputs, word: str) -> FilesToCopy
         return await files.collect_matching_files(folder, "*", extracts=False)
     if step.flag_value("checksum"):
         raise InstructionError("expected a URL as the source of ADD --checksum", word)
-    return await select_files(step, step.flag_value("from"), path, extracts=adds)
+    origin = step.flag_value("from")
+    if await _has_same_base(step, origin) and path.strip("/") == destination.strip("/"):
+        # As in `COPY --from=builder /usr/local /usr/local`: the machine's files are there already.
+        with contextlib.suppress(InstructionError):  # the path is one of them
+            return await select_files(step, origin, path, of_machine=False)
+    return await select_files(step, origin, path, extracts=adds)
+
+
+async def _has_same_base(step: BuildStepInputs, origin: str) -> bool:
+    """Return whether the stage or image ``origin`` is based on the same built-in image as this stage."""
+    source, base = await step.source(origin), step.image.root_filesystem_sources.base
+    return bool(base) and isinstance(source, ImageBaseAndLayers) and source.base == base
 
 
 async def select_files(
-    step: BuildStepInputs, origin: str, path: str, *, extracts: bool = False
+    step: BuildStepInputs, origin: str, path: str, *, extracts: bool = False, of_machine: bool = True
 ) -> FilesToCopyIntoImage:
     """Find the files that match ``path`` in the build stage or image named ``origin``.
 
@@ -97,6 +110,7 @@ async def select_files(
             extracts=extracts,
             parents=step.boolean_flag("parents"),
             excludes=step.flag_values("exclude"),
+            of_machine=of_machine,
         )
     except NotFound:
         where = origin or "the build context, or .dockerignore excludes it"

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from ..images.content import BuildFileManager, Folder, Notify
 from ..model.image import ImageBaseAndLayers, ImageRecord, Layer
+from ..runtime import catalogue
 from .dockerfile import Instruction, InstructionError, parse_boolean_option
 from .settings import image_environment
 from .words import expand_variables_and_quotes
@@ -30,7 +31,9 @@ class BuildStepInputs:
     @property
     def arg_and_env_variables(self) -> dict[str, str]:
         """The variables that this build step can use. An ENV overrides an ARG of the same name."""
-        return {**self.arguments, **image_environment(self.image.container_defaults)}
+        # The built-in python sets no PATH, which depends on the machine. `ENV PATH=/app:$PATH` needs one.
+        default = {"PATH": catalogue.PATH.removeprefix("PATH=")}
+        return {**default, **self.arguments, **image_environment(self.image.container_defaults)}
 
     def value_of(self, word: str) -> str:
         """Expand the ARG and ENV variables in an argument of a Dockerfile instruction, and remove quotes.

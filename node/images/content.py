@@ -124,11 +124,13 @@ class BuildFileManager(Protocol):
         extracts: bool,
         parents: bool = False,
         excludes: Sequence[str] = (),
+        of_machine: bool = True,
     ) -> FilesToCopyIntoImage:
         """Collect the files and directory contents in ``source`` that match ``pattern``, for COPY or ADD.
 
         With ``extracts``, matching tar archives are unpacked. ``parents`` and ``excludes`` correspond to the
-        flags `--parents` and `--exclude`. Raises NotFound if a path without wildcards is missing.
+        flags `--parents` and `--exclude`. Without ``of_machine``, the files that a built-in image shows of
+        this machine are left out. Raises NotFound if a path without wildcards is missing.
         """
 
     async def copy_into_layer(

@@ -19,7 +19,7 @@ from shoal.cluster.layout import FROM_ENVIRONMENT
 from shoal.cluster.testbed.compose_files import is_project_named_after_folder
 from shoal.cluster.testbed.temporary import required_etcd_member_count
 from shoal.guest.archives import images, system
-from shoal.guest.archives.built_in import pack_built_in_images
+from shoal.guest.archives.built_in import pack_built_in_images, pack_owned_folders
 from shoal.guest.archives.closed_folders import pack_mounted_files
 from shoal.guest.archives.cpio import CachedArchive, proc_fd_path_of
 from shoal.guest.archives.environment import VirtualEnvironment
@@ -116,6 +116,7 @@ class PreparedGuestFiles:
         if project:
             tools |= system.pack_docker_compose_archives(project, downloads=downloads)
         archives = [*tools.values(), *own_images.archives.values(), *self._images.layers.values()]
+        archives += pack_owned_folders(own_images.shared)
         self.boot = BootConfig(
             find_or_build_kernel(progress, downloads=downloads),
             [*(archive.path for archive in archives), proc_fd_path_of(self._files)],

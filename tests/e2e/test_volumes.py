@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.engine_client import EngineApiError, EngineClient
-from shoal.node.edge.builtin_images.machine import READ_ONLY
+from shoal.node.edge.builtin_images.machine import PROGRAM_FOLDERS
 from tests.e2e.conftest import Docker
 
 pytestmark = pytest.mark.long
@@ -54,12 +54,6 @@ def test_a_container_may_only_read_what_is_mounted_below_a_read_only_folder(real
     assert "Read-only file system" in refused.err
 
 
-def test_the_programs_of_the_machine_are_mounted_read_only(real: Docker) -> None:
-    mounts = [line.split() for line in says(real, "cat /proc/mounts").splitlines()]
-    access = {options.split(",")[0] for _, place, _, options, *_ in mounts if place.startswith("/usr")}
-    assert access == {"ro"}
-
-
 def test_a_read_only_mount_leaves_the_volume_writable_for_others(real: Docker, engine) -> None:
     reader, writer = "e2e-both:/reader:ro", "e2e-both:/writer"
     assert says(real, "mkdir /writer/in; ls /reader", "-v", reader, "-v", writer) == "in\n"
@@ -96,7 +90,7 @@ def test_a_mount_that_hides_the_python_of_the_image_is_named(real: Docker, tmp_p
         return done.err
 
     checkout = Path(__file__).resolve().parents[2]
-    has_own_mount = checkout.parts[1] not in READ_ONLY  # or else it comes with /opt or /usr
+    has_own_mount = checkout.parts[1] not in PROGRAM_FOLDERS  # or else it comes with /opt or /usr
     said = warnings(f"{tmp_path}:{checkout}", "python")
     assert (f"The mount at {checkout} hides {checkout}" in said) == has_own_mount
     assert "hides" not in warnings(f"{checkout}:{checkout}:ro", "python")

@@ -14,26 +14,46 @@ from pathlib import Path
 
 from ...errors import TimedOut, Unavailable
 from .commands import output_of
-from .machine import READ_ONLY
+from .machine import PROGRAM_FOLDERS
 
 PROBE = """
-import json, os, site, sys
+import glob, importlib.util, json, os, re, sys, sysconfig
 from urllib.parse import unquote, urlparse
 try:
     from importlib.metadata import distributions
 except ImportError:
     distributions = list
 paths = [path for path in sys.path if os.path.isdir(path)]
-editable = []
+editable, scripts = [], {}
 for package in distributions():
     origin = json.loads(package.read_text("direct_url.json") or "{}")
     if origin.get("dir_info", {}).get("editable"):
         editable.append(unquote(urlparse(origin["url"]).path))
-user_base = site.getuserbase() if site.getusersitepackages() in paths else ""
-folders = [sys.prefix, sys.base_prefix, sys.exec_prefix] + editable
+    for point in package.entry_points:
+        target = re.match(r"[\\w.]+:[\\w.]+", point.value.replace(" ", ""))
+        if point.group == "console_scripts" and target and re.fullmatch(r"\\w[\\w.+-]*", point.name):
+            scripts.setdefault(point.name, target.group())
+library = sysconfig.get_path("stdlib")
+wheels = []
+for name in ("pip", "setuptools") if sys.version_info < (3, 12) else ("pip",):
+    places = [sysconfig.get_config_var("WHEEL_PKG_DIR"), library + "/ensurepip/_bundled"]
+    found = [sorted(glob.glob(glob.escape(place) + "/" + name + "-*.whl")) for place in places if place]
+    if not importlib.util.find_spec(name):
+        wheels += [names[-1] for names in found if names][:1]
 is_environment = sys.prefix != sys.base_prefix
-executable = sys.executable if is_environment else os.path.realpath(sys.executable)
-print(json.dumps([executable, folders, paths, user_base, editable]))
+real = os.path.realpath(sys.executable)
+print(json.dumps({
+    "executable": sys.executable if is_environment else real,
+    "home": getattr(sys, "_home", None) or os.path.dirname(real),
+    "version": "%d.%d" % sys.version_info[:2],
+    "folders": [sys.prefix, sys.base_prefix, sys.exec_prefix] + editable,
+    "paths": paths,
+    "packages": [path for path in paths if path != library and not path.endswith("/lib-dynload")],
+    "editable": sorted(set(editable)),
+    "scripts": sorted(scripts.items()),
+    "wheels": wheels,
+    "has_pip": bool(importlib.util.find_spec("pip")) or any("/pip-" in wheel for wheel in wheels),
+}))
 """
 """Runs in the user's interpreter, which may be as old as Python 3.6."""
 
@@ -45,8 +65,18 @@ class PythonInterpreter:
     executable: Path
     folders: tuple[Path, ...]
     """The directories that it reads outside /usr and /opt. None contains another."""
-    user_base: str
-    """Where `pip install --user` puts packages; "" if there are none."""
+    home: str
+    """The directory of the interpreter on which a virtual environment is based, as in pyvenv.cfg."""
+    version: str
+    """Such as "3.11"."""
+    package_folders: tuple[str, ...]
+    """Its module path, without the standard library."""
+    scripts: tuple[tuple[str, str], ...]
+    """The commands of its packages, each with its MODULE:FUNCTION."""
+    wheels: tuple[Path, ...]
+    """The wheels of ensurepip, for those of pip and setuptools that it lacks."""
+    has_pip: bool
+    """Whether pip is installed, or among the wheels."""
     editable: tuple[Path, ...] = ()
     """The projects that are installed with `pip install --editable`."""
 
@@ -65,15 +95,23 @@ def probe_interpreter(path: Path) -> PythonInterpreter:
     if known is not None and times == _modification_times(folder for folder, _ in times):
         return known
     try:
-        answer = output_of(path, "-E", "-c", PROBE)
-        executable, folders, paths, user_base, editable = json.loads(answer)
+        found = json.loads(output_of(path, "-E", "-c", PROBE))
     except TimedOut:
         raise
     except (Unavailable, ValueError) as error:
         raise Unavailable(f"this Python does not run: {error}. Name another with --python") from None
-    needed = [Path(folder) for folder in (*folders, *paths, Path(executable).resolve().parent)]
+    executable, paths = Path(found["executable"]), found["paths"]
+    needed = [Path(folder) for folder in (*found["folders"], *paths, executable.resolve().parent)]
     probed = PythonInterpreter(
-        Path(executable), _folders_to_mount(needed), user_base, tuple(map(Path, sorted({*editable})))
+        executable,
+        _folders_to_mount(needed),
+        home=found["home"],
+        version=found["version"],
+        package_folders=tuple(found["packages"]),
+        scripts=tuple(map(tuple, found["scripts"])),
+        wheels=tuple(map(Path, found["wheels"])),
+        has_pip=found["has_pip"],
+        editable=tuple(map(Path, found["editable"])),
     )
     _known[path] = _modification_times(map(Path, paths)), probed
     return probed
@@ -89,7 +127,7 @@ def _folders_to_mount(folders: Sequence[Path]) -> tuple[Path, ...]:
     A directory is left out if it is inside another of them, or inside a system folder such as /usr, which is
     mounted anyway. Raises Unavailable if a directory contains the user's home.
     """
-    system = [Path("/", name) for name in READ_ONLY]
+    system = [Path("/", name) for name in PROGRAM_FOLDERS]
     kept: list[Path] = []
     for folder in sorted({*folders, *(folder.resolve() for folder in folders)}):
         if any(folder.is_relative_to(outer) for outer in (*system, *kept)):

@@ -1,4 +1,4 @@
-"""Gives containers the programs of this machine: /usr and /opt read-only, and a small /etc of their own.
+"""Gives containers the programs of this machine: /usr and /opt, and a small /etc of their own.
 
 The machine's /etc, /home and /var are never mounted: no container sees accounts, passwords or personal files.
 """
@@ -6,12 +6,13 @@ The machine's /etc, /home and /var are never mounted: no container sees accounts
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import stat
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-READ_ONLY = ("usr", "opt", "bin", "sbin", "lib", "lib32", "libx32", "lib64")
+PROGRAM_FOLDERS = ("usr", "opt", "bin", "sbin", "lib", "lib32", "libx32", "lib64")
 """The directories with programs. On most systems the last ones are symlinks into /usr."""
 
 ETC = (
@@ -51,9 +52,31 @@ def installation_times() -> Sequence[tuple[str, int]]:
     return [(path, os.lstat(path).st_mtime_ns) for path in CHANGING if os.path.exists(path)]
 
 
-def machine_folders_to_bind_mount() -> Sequence[Path]:
-    """Return the machine's directories that are bind-mounted into containers."""
-    return [path for name in READ_ONLY if (path := Path("/", name)).is_dir() and not path.is_symlink()]
+def program_folders() -> Sequence[Path]:
+    """Return the machine's directories that containers see."""
+    return [path for name in PROGRAM_FOLDERS if (path := Path("/", name)).is_dir() and not path.is_symlink()]
+
+
+def mount_points() -> list[Path]:
+    """Return the paths at which this machine has mounted something."""
+    lines = Path("/proc/self/mountinfo").read_bytes().splitlines()
+    escaped = (line.split(b" ")[4] for line in lines)
+    paths = (re.sub(rb"\\([0-7]{3})", lambda code: bytes([int(code[1], 8)]), path) for path in escaped)
+    return [Path(os.fsdecode(path)) for path in paths]
+
+
+def split_program_folders(obstacles: Iterable[Path]) -> tuple[list[Path], list[Path]]:
+    """Return the parts of the program folders that an overlay can make writable, and the other parts.
+
+    overlayfs refuses a folder with one of ``obstacles`` in it: another mount, as in /usr/lib of WSL, or
+    another of its layers. Such a folder is taken entry by entry, so that only those entries are read-only.
+    """
+    tops = program_folders()
+    inside = [path for path in obstacles if path.parts[1:2] in [top.parts[1:] for top in tops]]
+    blocked = {parent for path in inside for parent in path.parents}
+    parts = [part for top in tops for part in (sorted(top.iterdir()) if top in blocked else [top])]
+    writable = [part for part in parts if part.is_dir() and not part.is_symlink() and part not in blocked]
+    return writable, [part for part in parts if part not in writable]
 
 
 def copy_machine_files_into_image(folder: Path) -> None:
@@ -61,7 +84,7 @@ def copy_machine_files_into_image(folder: Path) -> None:
 
     Also writes a minimal configuration for apt, dpkg and PAM.
     """
-    for name in READ_ONLY:
+    for name in PROGRAM_FOLDERS:
         if Path("/", name).is_symlink():
             (folder / name).symlink_to(Path("/", name).readlink())
     (folder / "etc/apt/apt.conf.d").mkdir(parents=True)

@@ -2,7 +2,7 @@
 
 Each row below shows the names of images and the contents of their root file system:
 
-    host, debian, ubuntu          this machine's /usr, read-only, below a small /etc
+    host, debian, ubuntu          this machine's /usr and /opt, below a small /etc
     python, traefik/whoami        the same, with a Python interpreter and its packages at their own paths
     nicolaka/netshoot             the same, with the network tools that the machine lacks
     alpine, busybox, hello-world  BusyBox
@@ -26,16 +26,16 @@ from ...errors import Failed, NodeError
 from ...model.image import ImageBaseAndLayers
 from ...runtime import catalogue
 from ...runtime.catalogue import Image
-from . import machine, small_images
-from .commands import SYSTEM_PATH
-from .interpreter import PythonInterpreter, probe_interpreter
+from ..keeper.machine_folders import MachineFolders
+from . import machine, python_image, small_images
+from .interpreter import probe_interpreter
 from .layers import build_folder_once, cache_key, write_image_skeleton
+from .owned_folders import owned_folders_layer
 from .programs import DebianPackageCache, find_busybox, find_init_program, program_version
 from .tools import (
     try_unpack_missing_network_tools,
     unpack_missing_network_tools,
     write_network_tools,
-    write_python_links,
     write_whoami_server,
 )
 
@@ -60,6 +60,15 @@ class MountableRootFileSystem:
     binds: tuple[ReadOnlyBindMount, ...]
     environment: tuple[str, ...] = ()
     """Environment variables as NAME=value. The image's own variables take precedence."""
+    machine_folders: tuple[Path, ...] = ()
+    """The folders of this machine that lie below the layers, at the same paths."""
+    owned_folders: Path | None = None
+    """The layer that makes their directories writable."""
+
+    @property
+    def machine_folders_for_keeper(self) -> MachineFolders:
+        """The machine's folders, as the keeper's requests take them."""
+        return {"paths": [*map(str, self.machine_folders)], "owned": str(self.owned_folders or "")}
 
 
 class RootFileSystemProvider:
@@ -152,10 +161,13 @@ def _build_root_file_system(
         return MountableRootFileSystem((_build_small_image(image, packages),), ())
     if image.name == "python":
         probed = probe_interpreter(python or Path(sys.executable))
+        made_of = probed, python_image.other_programs(probed)
         tree = _build_image_from_machine_programs(
-            image, cache, lambda new: write_python_links(new, probed), probed.folders, probed
+            image, cache, partial(python_image.write_python, probed), probed.folders, made_of
         )
-        return replace(tree, environment=_python_environment(probed))
+        pip = python_image.pip_layer(probed, cache)
+        layers = (*tree.layers, pip) if pip else tree.layers
+        return replace(tree, layers=layers, environment=python_image.python_environment(probed))
     if image.name == "traefik/whoami":
         probed = probe_interpreter(Path(sys.executable).resolve())  # it needs no packages
         return _build_image_from_machine_programs(
@@ -163,9 +175,9 @@ def _build_root_file_system(
         )
     if image.name == "nicolaka/netshoot":
         tools = try_unpack_missing_network_tools(packages)
-        made_of = tools.name if tools else "", program_version(find_busybox(packages))
+        versions = tools.name if tools else "", program_version(find_busybox(packages))
         return _build_image_from_machine_programs(
-            image, cache, lambda new: write_network_tools(new, packages, tools), (), made_of
+            image, cache, lambda new: write_network_tools(new, packages, tools), (), versions
         )
     return _build_image_from_machine_programs(image, cache, lambda _: None)
 
@@ -183,11 +195,6 @@ def supplied_layer_folder(cache: Path, image: Image) -> Path:
     return _layer_folder(cache, image, "supplied")
 
 
-def _python_environment(probed: PythonInterpreter) -> tuple[str, ...]:
-    path = f"PATH=/tools/bin:{probed.executable.parent}:{SYSTEM_PATH}"
-    return (path, f"PYTHONUSERBASE={probed.user_base}") if probed.user_base else (path,)
-
-
 def _build_image_from_machine_programs(
     image: Image,
     cache: Path,
@@ -195,25 +202,34 @@ def _build_image_from_machine_programs(
     folders: Sequence[Path] = (),
     made_of: object = None,
 ) -> MountableRootFileSystem:
-    """Build an image that bind-mounts this machine's program directories and the extra ``folders``.
+    """Build an image that shows this machine's program directories and, read-only, the extra ``folders``.
 
     ``add`` is called to write further files into the image's layer. The layer is cached, and is rebuilt when
     the value ``made_of`` changes.
     """
-    shown = (*machine.machine_folders_to_bind_mount(), *folders)
+    writable, read_only = machine.split_program_folders([*machine.mount_points(), cache.resolve()])
+    links = [path for path in read_only if path.is_symlink()]
+    binds = [*(path for path in read_only if path not in links), *folders]
 
     def write(new: Path) -> None:
         write_image_skeleton(new, image)
         machine.copy_machine_files_into_image(new)
-        for folder in shown:
-            (new / folder.relative_to("/")).mkdir(parents=True, exist_ok=True)
+        for path in (*writable, *binds, *links):
+            (place := new / path.relative_to("/")).parent.mkdir(parents=True, exist_ok=True)
+            if path in links:
+                place.symlink_to(path.readlink())
+            elif path.is_dir():
+                place.mkdir(exist_ok=True)
+            else:
+                place.touch()
         add(new)
 
-    layer = build_folder_once(
-        _layer_folder(cache, image, cache_key(machine.installation_times(), shown, made_of)), write
-    )
+    key = cache_key(machine.installation_times(), writable, binds, links, made_of)
     return MountableRootFileSystem(
-        (layer,), tuple(ReadOnlyBindMount(folder, str(folder)) for folder in shown)
+        (build_folder_once(_layer_folder(cache, image, key), write),),
+        tuple(ReadOnlyBindMount(path, str(path)) for path in binds),
+        machine_folders=tuple(writable),
+        owned_folders=owned_folders_layer(cache),
     )
 
 

@@ -1,4 +1,4 @@
-"""Adds programs to the images that mount this machine's /usr read-only. The programs go outside /usr."""
+"""Adds programs to the images that show this machine's /usr. The programs go outside /usr."""
 
 from __future__ import annotations
 
@@ -93,16 +93,3 @@ def write_whoami_server(new: Path, interpreter: PythonInterpreter) -> None:
     shutil.copy(Path(__file__).with_name("whoami.py"), new / "whoami.py")
     python = shlex.quote(str(interpreter.executable))
     write_executable(new / "whoami", f'#!/bin/sh\nexec {python} -I -S /whoami.py "$@"\n')
-
-
-def write_python_links(new: Path, interpreter: PythonInterpreter) -> None:
-    """Add the commands "python" and "python3" to the image that is being built in the folder ``new``.
-
-    They are symlinks in /tools/bin. No symlink is made if the interpreter's own directory already provides
-    the command, as a venv does, because Python would not find the venv's packages through the symlink.
-    """
-    names = new / "tools/bin"
-    names.mkdir(parents=True)
-    for name in ("python", "python3"):
-        if interpreter.executable.with_name(name).resolve() != interpreter.executable.resolve():
-            (names / name).symlink_to(interpreter.executable)

@@ -15,6 +15,7 @@ from ...model.image import ImageBaseAndLayers, Layer, digest_of
 from ..builtin_images.root_trees import MountableRootFileSystem
 from ..keeper.archives import ContainerRootfsSpec
 from ..keeper.layer_requests import LayerRequestHandlers
+from ..keeper.machine_folders import NO_FOLDERS
 from ..keeper_client.connection import KeeperError
 from .manifests import file_digest
 from .workspace import DISK_FULL, ImageOperationWorkspace, resolve_file_within_folder
@@ -70,6 +71,7 @@ class DiskBuildFileManager:
             "directory": str(self.work.new_folder()),
             "process": 0,
             "layers": [str(layer) for layer in tree.layers or [self.work.new_folder()]],
+            "machine": tree.machine_folders_for_keeper,
             "binds": [(str(bind.source), bind.destination, True) for bind in tree.binds],
         }
 
@@ -91,8 +93,11 @@ class DiskBuildFileManager:
         extracts: bool,
         parents: bool = False,
         excludes: Sequence[str] = (),
+        of_machine: bool = True,
     ) -> FilesToCopyIntoImage:
         place = await self._root_file_system_spec(source)
+        if not of_machine:
+            place.update({"machine": NO_FOLDERS, "binds": []})
         archive = f"{place['directory']}/selected"
         try:
             found = await self.work.run_keeper_request(
@@ -117,9 +122,8 @@ class DiskBuildFileManager:
         owner: str,
         mode: Permissions,
     ) -> Layer | None:
-        return await self.work.commit_container_layer(
-            await self._copy_into_overlay(onto, selections, destination, owner, mode)
-        )
+        directory = await self._copy_into_overlay(onto, selections, destination, owner, mode)
+        return await self.work.commit_container_layer(directory, await self.tree(onto))
 
     async def _copy_into_overlay(
         self,
@@ -179,6 +183,6 @@ class DiskBuildFileManager:
 def _as_build_error(error: KeeperError) -> Exception:
     if error.number == errno.EROFS:
         return InstructionError(
-            f"{error}. This built-in image shows that folder of your machine: write to /app instead"
+            f"{error}. This built-in image can only read that folder of your machine: write to another"
         )
     return error if error.number in DISK_FULL else InstructionError(str(error))

@@ -27,6 +27,7 @@ from ...model.container import ContainerRecord
 from ...model.ids import short
 from ...model.image import ImageRecord, Layer
 from ...model.reference import DOCKER_HUB, ImageReference, is_loopback
+from ...runtime.catalogue import image_of_container
 from ..builtin_images.root_trees import IMAGES_CACHE
 from ..keeper import user_ids
 from ..keeper.requests import FileRequestHandlers
@@ -276,10 +277,11 @@ class DiskImageOperationRunner:
         """Create an image layer from the files that a container has changed, ignoring empty mount points."""
         directory = self._content.runtime.container_directory(short(container.id))
         places = [mount.destination for mount in container.mounts]
-        if places and container.files and BUILD_LABEL in container.spec.labels:
-            layers = (await self._content.runtime.trees.for_image_files(container.files)).layers
-            places += [parent for place in places for parent in _missing_parent_folders(place, layers)]
-        return await self._work.commit_container_layer(directory, places)
+        files = image_of_container(container).root_filesystem_sources
+        tree = await self._content.runtime.trees.for_image_files(files)
+        if BUILD_LABEL in container.spec.labels:
+            places += [parent for place in places for parent in _missing_parent_folders(place, tree.layers)]
+        return await self._work.commit_container_layer(directory, tree, places)
 
 
 def _missing_parent_folders(path: str, layers: Sequence[Path]) -> Iterator[str]:

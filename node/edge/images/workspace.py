@@ -21,7 +21,9 @@ from shoal.machine import durable_files
 
 from ...errors import Failed, InvalidParameter
 from ...model.image import Layer
+from ..builtin_images.root_trees import MountableRootFileSystem
 from ..keeper.layer_requests import LayerRequestHandlers
+from ..keeper.machine_folders import unchanged_folders
 from ..keeper.messages import P, Request, T
 from ..keeper.requests import FileRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
@@ -169,13 +171,16 @@ class ImageOperationWorkspace:
             if error.errno not in (errno.ENOTEMPTY, errno.EEXIST):
                 raise
 
-    async def commit_container_layer(self, directory: Path, left_out: Sequence[str] = ()) -> Layer | None:
+    async def commit_container_layer(
+        self, directory: Path, tree: MountableRootFileSystem, left_out: Sequence[str] = ()
+    ) -> Layer | None:
         """Make a layer of a container's overlayfs upper directory; return None if nothing has changed."""
         if not (upper := directory / "upper").exists():
             return None
-        blob = self.new_folder() / "blob"
+        blob, layers = self.new_folder() / "blob", [str(layer) for layer in tree.layers]
+        left_out = [*left_out, *unchanged_folders(str(upper), layers, tree.machine_folders_for_keeper)]
         packed = await self.run_keeper_request(
-            LayerRequestHandlers.pack_layer, directory=str(upper), archive=str(blob), left_out=list(left_out)
+            LayerRequestHandlers.pack_layer, directory=str(upper), archive=str(blob), left_out=left_out
         )
         return await self.add_layer(blob, "the new layer") if packed else None
 

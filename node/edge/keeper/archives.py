@@ -21,6 +21,7 @@ from shoal.linux import syscalls
 
 from ...runtime import users
 from . import files, own_id
+from .machine_folders import MachineFolders, find_original
 
 Change = Literal["changed", "added", "deleted"]
 KERNEL_FOLDERS = ("/dev", "/proc", "/sys")
@@ -30,17 +31,23 @@ class ContainerRootfsSpec(TypedDict):
     """Tells the keeper where to find a container's root file system.
 
     ``process`` is the container's main PID, or 0 if it is not running. In that case the keeper first mounts
-    the image's ``layers`` and the bind mounts ``binds`` below the container's ``directory``.
+    the image's ``layers``, the ``machine``'s folders and the bind mounts ``binds`` below the container's
+    ``directory``.
     """
 
     directory: str
     process: int
     layers: list[str]
+    machine: MachineFolders
     binds: list[tuple[str, str, bool]]
 
 
 def enter_container_root(
-    directory: str, process: int, layers: list[str], binds: list[tuple[str, str, bool]]
+    directory: str,
+    process: int,
+    layers: list[str],
+    machine: MachineFolders,
+    binds: list[tuple[str, str, bool]],
 ) -> None:
     """Chroot this process into a container's root file system.
 
@@ -53,7 +60,7 @@ def enter_container_root(
         syscalls.unshare(syscalls.CLONE_NEWNS)
         lock = _open_lock_file(directory, "mount")
         fcntl.flock(lock, fcntl.LOCK_EX)  # two mounts cannot both create a mount point
-        files.mount_container_rootfs(directory, layers, _claim_work_directory(directory))
+        files.mount_container_rootfs(directory, layers, machine, _claim_work_directory(directory))
         root = f"{directory}/root"
         opened = os.open(root, syscalls.O_PATH | os.O_DIRECTORY)
         for source, destination, is_read_only in binds:
@@ -223,7 +230,7 @@ def _remove_replaced_file(place: str, directory: str, *, is_folder: bool) -> Non
             os.unlink(place)
 
 
-def list_changed_paths(upper: str, layers: list[str]) -> dict[str, Change]:
+def list_changed_paths(upper: str, layers: list[str], machine: MachineFolders) -> dict[str, Change]:
     """Map each path that a container has modified to "added", "changed" or "deleted", for `docker diff`.
 
     ``upper`` is the container's writable overlayfs directory. ``layers`` are the image's layer directories.
@@ -232,7 +239,7 @@ def list_changed_paths(upper: str, layers: list[str]) -> dict[str, Change]:
     copied: set[str] = set()
     for entry in files.walk(upper):
         path = entry.path.removeprefix(upper)
-        before = next((f"{layer}{path}" for layer in layers if os.path.lexists(f"{layer}{path}")), "")
+        before = find_original(path, layers, machine)
         with contextlib.suppress(FileNotFoundError):  # it was removed meanwhile
             kind = entry.stat(follow_symlinks=False)
             is_deleted = stat.S_ISCHR(kind.st_mode) and not kind.st_rdev

@@ -15,6 +15,7 @@ from typing import Any
 
 from shoal.linux import syscalls
 
+from .machine_folders import NO_FOLDERS, MachineFolders, attach_overlay, create_overlay
 from .netns_switch import inside_netns
 
 PLACE = "/dev/shm"  # noqa: S108 - the keeper has mounted it for itself alone
@@ -29,11 +30,17 @@ VOLATILE_MARK = "work/incompat/volatile"
 
 
 def mount_container_rootfs(
-    directory: str, layers: list[str], work: str = "work", *, is_durable: bool = False
+    directory: str,
+    layers: list[str],
+    machine: MachineFolders = NO_FOLDERS,
+    work: str = "work",
+    *,
+    is_durable: bool = False,
 ) -> dict[str, str]:
     """Mount a container's root file system at DIRECTORY/root with overlayfs.
 
     ``layers`` are the image's directories, topmost first. The container's changes go to DIRECTORY/upper.
+    ``machine`` has the folders of this machine that lie below the layers.
     ``work`` names the work directory of overlayfs in DIRECTORY, which no other mount may be using.
     Returns the contents of the container's passwd and group files.
 
@@ -44,14 +51,24 @@ def mount_container_rootfs(
     os.chmod(f"{directory}/upper", 0o755)
     shutil.rmtree(f"{directory}/{work}/{VOLATILE_MARK}", ignore_errors=True)
     root = f"{directory}/root"
+    flags = "userxattr" if is_durable else "userxattr,volatile"
     with contextlib.ExitStack() as opened:
+        # These come first: the kernel logs a warning if the upper directory of a new overlay is in another's.
+        overlays = {}
+        for index, path in enumerate(machine["paths"]):
+            shutil.rmtree(f"{directory}/{work}.{index}/{VOLATILE_MARK}", ignore_errors=True)
+            tree = create_overlay(directory, path, layers, machine["owned"], f"{work}.{index}", flags)
+            if tree is not None:
+                opened.callback(os.close, tree)
+                overlays[path] = tree
         short = []  # mount options are limited to 4,096 bytes, and an image can have 127 layers
         for layer in layers:
             opened.callback(os.close, number := os.open(layer, syscalls.O_PATH | os.O_DIRECTORY))
             short.append(f"/proc/self/fd/{number}")
         own = f"upperdir={directory}/upper,workdir={directory}/{work}"
-        flags = "userxattr" if is_durable else "userxattr,volatile"
         syscalls.mount("overlay", root, "overlay", options=f"{flags},lowerdir={':'.join(short)},{own}")
+        for path, tree in overlays.items():
+            attach_overlay(tree, root, path)
     return read_passwd_and_group(directory)
 
 

@@ -22,6 +22,7 @@ from collections.abc import Collection, Iterator
 from typing import IO, cast
 
 from . import files
+from .machine_folders import OPAQUE_ATTRIBUTE
 from .user_ids import IDS
 
 FILES_MAX = 500_000
@@ -31,7 +32,7 @@ PIECE_BYTES = 1 << 20
 NOBODY = 65_534
 """The id that the kernel shows for one that is not mapped (user_namespaces(7))."""
 WHITEOUT, OPAQUE = ".wh.", ".wh..wh..opq"
-_OPAQUE_ATTRIBUTE, _CAPABILITY = "user.overlay.opaque", "security.capability"
+_CAPABILITY = "security.capability"
 _CAPABILITY_HEADER = f"SCHILY.xattr.{_CAPABILITY}"
 
 
@@ -130,7 +131,7 @@ def unpack(pipe: io.BufferedReader[io.FileIO], *, is_layer: bool) -> tuple[int, 
             if above not in folders:
                 os.makedirs(above, exist_ok=True)
             if is_layer and name == OPAQUE:
-                os.setxattr(above, _OPAQUE_ATTRIBUTE, b"y")
+                os.setxattr(above, OPAQUE_ATTRIBUTE, b"y")
             elif is_layer and name.startswith(WHITEOUT):
                 with contextlib.suppress(FileExistsError):  # a whiteout affects only lower layers
                     os.mknod(f"{above}/{name.removeprefix(WHITEOUT)}", stat.S_IFCHR, 0)
@@ -215,7 +216,7 @@ def pack(archive: IO[bytes], left_out: Collection[str]) -> int:
                     tar.addfile(tarfile.TarInfo(os.path.join(above, WHITEOUT + name)))
                     continue
                 add_to_archive(tar, path, path[1:])
-                if stat.S_ISDIR(found.st_mode) and _read_xattr(path, _OPAQUE_ATTRIBUTE) == b"y":
+                if stat.S_ISDIR(found.st_mode) and _read_xattr(path, OPAQUE_ATTRIBUTE) == b"y":
                     tar.addfile(tarfile.TarInfo(f"{path[1:]}/{OPAQUE}"))
     return len(paths)
 

@@ -17,6 +17,7 @@ from .archives import Change, ContainerRootfsSpec
 from .crun_state import copy_state_for_terminal
 from .files import PLACE
 from .interfaces import open_packet_sockets
+from .machine_folders import MachineFolders
 from .messages import ReplySender
 from .mirrors import NetworkDeviceSpec
 from .networks import InterfaceSpec, NetworkNamespaceManager
@@ -122,10 +123,15 @@ class FileRequestHandlers:
         self._programs = programs
 
     def mount_root(
-        self, reply: ReplySender[dict[str, str]], directory: str, layers: list[str], is_durable: bool = False
+        self,
+        reply: ReplySender[dict[str, str]],
+        directory: str,
+        layers: list[str],
+        machine: MachineFolders,
+        is_durable: bool = False,
     ) -> None:
         """Mount a container's root file system; reply with its passwd and group files."""
-        reply.send(files.mount_container_rootfs(directory, layers, is_durable=is_durable))
+        reply.send(files.mount_container_rootfs(directory, layers, machine, is_durable=is_durable))
 
     def read_users(self, reply: ReplySender[dict[str, str]], directory: str) -> None:
         """Reply with the container's current passwd and group files."""
@@ -183,9 +189,11 @@ class FileRequestHandlers:
 
         self._programs.run_in_child(work, reply)
 
-    def differences(self, reply: ReplySender[dict[str, Change]], upper: str, layers: list[str]) -> None:
+    def differences(
+        self, reply: ReplySender[dict[str, Change]], upper: str, layers: list[str], machine: MachineFolders
+    ) -> None:
         """Reply with the paths that a container has added, changed or deleted."""
-        self._programs.run_in_child(lambda: archives.list_changed_paths(upper, layers), reply)
+        self._programs.run_in_child(lambda: archives.list_changed_paths(upper, layers, machine), reply)
 
 
 class ProgramRequestHandlers:

@@ -69,6 +69,7 @@ def build_oci_config(program: ProgramSpec, prepared: OciConfigInputs) -> dict[st
     host = spec.host_config
     rights = compute_security_settings(spec, prepared.machine)
     shares_processes = program.pid_namespace_of is not None or host.get("PidMode") == "host"
+    read_only_overlays = map(str, prepared.tree.machine_folders if host.get("ReadonlyRootfs") else ())
     return {
         "ociVersion": "1.0.2",
         "hostname": program.hostname,
@@ -98,7 +99,7 @@ def build_oci_config(program: ProgramSpec, prepared: OciConfigInputs) -> dict[st
             ],
             **(_id_mappings(prepared.own_id) if prepared.own_id else {}),
             "maskedPaths": list(rights.masked_paths),
-            "readonlyPaths": list(rights.readonly_paths),
+            "readonlyPaths": [*rights.readonly_paths, *read_only_overlays],
             "sysctl": validated_sysctls(host),
             "cgroupsPath": f"/{directory.name}",
             "resources": cgroup_limits(host, prepared.machine),

@@ -16,6 +16,7 @@ from ...model.mount import VolumeRecord
 from ...runtime.runtime import Change, PathStat
 from ..builtin_images.root_trees import MountableRootFileSystem
 from ..keeper.archives import ContainerRootfsSpec
+from ..keeper.machine_folders import NO_FOLDERS
 from ..keeper.requests import FileRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
 from .bind_sources import redirect_dev_shm
@@ -92,8 +93,13 @@ class RealContainerFiles:
             and mount.follows_links
             and not (mount.subpath or mount.host_path or mount.options)
         ]
-        layers = [str(layer) for layer in tree.layers]
-        return {"directory": str(self.directory), "process": self.process, "layers": layers, "binds": binds}
+        return {
+            "directory": str(self.directory),
+            "process": self.process,
+            "layers": [str(layer) for layer in tree.layers],
+            "machine": tree.machine_folders_for_keeper,
+            "binds": binds,
+        }
 
     async def stat(self, path: str) -> PathStat | None:
         found = await (await self.keeper()).run_request(
@@ -108,6 +114,9 @@ class RealContainerFiles:
 
     async def stream_tar_archive(self, path: str) -> AsyncGenerator[bytes, None]:
         keeper, place = await self.keeper(), await self._root_file_system_spec()
+        if not path and place["machine"]["paths"]:
+            # `docker export` has what the image and the container put in /usr, but not the machine's files.
+            place.update({"process": 0, "machine": NO_FOLDERS})
         read, write = os.pipe()
         os.set_blocking(read, False)
         packing = asyncio.get_running_loop().create_task(
@@ -156,9 +165,13 @@ class RealContainerFiles:
 
     async def changes_from_image(self) -> Mapping[str, Change]:
         upper = f"{self.directory}/upper"
-        layers = [str(layer) for layer in (await self.tree()).layers]
+        tree = await self.tree()
+        layers = [str(layer) for layer in tree.layers]
         return await (await self.keeper()).run_request(
-            FileRequestHandlers.differences, upper=upper, layers=layers
+            FileRequestHandlers.differences,
+            upper=upper,
+            layers=layers,
+            machine=tree.machine_folders_for_keeper,
         )
 
     async def delete_container_directory(self) -> None:

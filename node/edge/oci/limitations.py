@@ -15,7 +15,7 @@ from shoal.linux.root_advice import as_root
 from ...model.mount import MountPoint
 from ...runtime.runtime import MachineLimitation, ProgramSpec
 from ...runtime.users import User
-from ..builtin_images.machine import machine_folders_to_bind_mount
+from ..builtin_images.machine import program_folders
 from ..keeper import user_ids
 from ..keeper.own_id import OwnId
 
@@ -65,7 +65,9 @@ def describe_hidden_python(image_folders: Iterable[Path], mounts: Iterable[Mount
 
     ``image_folders`` are all folders that the image takes from this machine.
     """
-    python_folders = sorted(set(image_folders) - set(machine_folders_to_bind_mount()))
+    python_folders = sorted(
+        folder for folder in image_folders if not any(map(folder.is_relative_to, program_folders()))
+    )
     warnings = []
     for mount in mounts:
         hidden = [folder for folder in python_folders if folder.is_relative_to(mount.destination)]

@@ -350,6 +350,7 @@ class CrunRuntime:
             FileRequestHandlers.mount_root,
             directory=str(directory),
             layers=[str(layer) for layer in tree.layers],
+            machine=tree.machine_folders_for_keeper,
             is_durable=self.is_durable and not spec.auto_remove,
         )
         groups = tuple(spec.host_config.get("GroupAdd") or ())

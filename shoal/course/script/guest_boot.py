@@ -10,7 +10,7 @@ from pathlib import Path
 from shoal.advice.packages import install_command
 from shoal.course.script.shell import docker_programs, mentions
 from shoal.guest.archives import system
-from shoal.guest.archives.built_in import pack_built_in_images
+from shoal.guest.archives.built_in import pack_built_in_images, pack_owned_folders
 from shoal.guest.archives.cpio import CachedArchive
 from shoal.guest.kernel.build import find_or_build_kernel
 from shoal.guest.machine import BootConfig
@@ -56,6 +56,7 @@ def prepare_boot(texts: Mapping[str, bytes], progress: Progress, *, trusts: bool
     archives += [system.pack_program_archive(name, path) for name, path in programs.items()]
     # Neither /opt nor the teacher's Python environment, which built-in images show on a live cluster.
     shared = [folder for folder in jail.FOLDERS if Path(folder).is_dir() and not Path(folder).is_symlink()]
+    archives += pack_owned_folders(shared)
     return BootConfig(kernel, [archive.path for archive in archives], shared, date=DATE)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import stat
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -14,6 +14,7 @@ from shoal.guest.inputs import RunInputHash, sha256_of_values
 from shoal.guest.kernel.build import CACHE
 from shoal.guest.messages import BUILT_IN
 from shoal.node.edge.builtin_images import machine
+from shoal.node.edge.builtin_images.owned_folders import SUPPLIED, owned_folders_layer
 from shoal.node.edge.builtin_images.programs import DebianPackageCache, find_installed_program
 from shoal.node.edge.builtin_images.root_trees import (
     IMAGES_CACHE,
@@ -60,21 +61,39 @@ def pack_built_in_images(
             making = builtin_root_file_system(image, IMAGES_CACHE, python, downloads=downloads)
             with ThreadPoolExecutor(1) as thread:  # the caller may be running an event loop
                 tree = thread.submit(asyncio.run, making).result()
-            shared |= {bind.destination for bind in tree.binds}
             images.archives[image.name] = _pack_image(image, tree)
+            if tree.owned_folders:
+                tops = machine.program_folders()
+                others = [
+                    bind.source for bind in tree.binds if not any(map(bind.source.is_relative_to, tops))
+                ]
+                shared |= {*map(str, tops), *map(str, others)}
     images.shared = sorted(shared)
     return images
+
+
+def pack_owned_folders(shared: Collection[str]) -> list[CachedArchive]:
+    """Pack the directories that make the machine's folders writable in images, for a guest with ``shared``.
+
+    Raises NodeError.
+    """
+    archives = []
+    for top in machine.program_folders():
+        if str(top) in shared and (copy := owned_folders_layer(IMAGES_CACHE) / top.name).is_dir():
+            parts = {copy: f"{BUILT_IN}/{SUPPLIED}{top}"}
+            archives.append(_pack_parts(f"{copy.parent.name}-{top.name}", parts))
+    return archives
 
 
 def _pack_image(image: catalogue.Image, tree: MountableRootFileSystem) -> CachedArchive:
     """Pack a built-in image into a cached cpio archive.
 
-    Some images bind-mount the programs of this machine. For such an image, only its files in /etc and any
+    Some images show the programs of this machine. For such an image, only its files in /etc, pip and any
     downloaded packages are packed, and the guest assembles the rest.
     """
-    (layer,) = tree.layers
+    layer, *below = tree.layers
     parts = {layer: str(supplied_layer_folder(Path(BUILT_IN), image))}
-    if tree.binds:
+    if tree.owned_folders:
         parts = {
             path: f"/{path.relative_to(layer)}"
             for pattern in machine.ETC
@@ -83,6 +102,12 @@ def _pack_image(image: catalogue.Image, tree: MountableRootFileSystem) -> Cached
     if "netshoot" in layer.name:
         for package in _packages_of_netshoot():
             parts[package] = f"{BUILT_IN}/{package.name}"
+    parts |= {folder: f"{BUILT_IN}/{folder.name}" for folder in below}
+    return _pack_parts(layer.name, parts)
+
+
+def _pack_parts(layer_name: str, parts: Mapping[Path, str]) -> CachedArchive:
+    """Pack files and folders, each under its path in the guest, unless this layer is packed already."""
 
     def write_archive(write: Callable[[bytes], object]) -> None:
         writer = CpioWriter(write, mode_of=_normalize_group_write_bit)
@@ -90,7 +115,7 @@ def _pack_image(image: catalogue.Image, tree: MountableRootFileSystem) -> Cached
             writer.add_file_or_folder(source, name)
         writer.close()
 
-    return get_or_create_cached_archive(CACHE / f"image-{layer.name}", write_archive)
+    return get_or_create_cached_archive(CACHE / f"image-{layer_name}", write_archive)
 
 
 def _packages_of_netshoot() -> Iterator[Path]:

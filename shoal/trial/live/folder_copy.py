@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import shutil
 import stat
 import threading
@@ -15,6 +14,7 @@ from pathlib import Path
 from shoal.linux.reserved_space import data_extents
 from shoal.machine import timeouts
 from shoal.machine.room import free_disk_bytes
+from shoal.node.edge.builtin_images.machine import mount_points
 
 FILES_MAX, BYTES_MAX, COPY_S_MAX = 200_000, 2 << 30, 60.0
 """Beyond these limits, a copy for each view would cost more than it saves."""
@@ -45,7 +45,7 @@ def copy_folder(source: Path, target: Path, emptied: Collection[Path], cancelled
     The copy keeps holes, hard links, symlinks, modes and times. Nobody listens at its sockets, and what the
     user cannot read is empty and unreadable. Files that vanish meanwhile are left out. Raises OSError.
     """
-    for mount in _mount_points():
+    for mount in mount_points():
         if source in mount.parents:
             raise CannotCopy(f"{source} cannot be copied for the tests, since it holds the mount {mount}")
     target.parent.mkdir(parents=True, exist_ok=True)
@@ -54,13 +54,6 @@ def copy_folder(source: Path, target: Path, emptied: Collection[Path], cancelled
     except OSError:
         shutil.rmtree(target, ignore_errors=True)
         raise
-
-
-def _mount_points() -> Iterator[Path]:
-    """Yield the mount points of this process. The kernel writes some characters in octal (proc(5))."""
-    for line in Path("/proc/self/mountinfo").read_bytes().splitlines():
-        path = re.sub(rb"\\([0-7]{3})", lambda found: bytes([int(found[1], 8)]), line.split(b" ")[4])
-        yield Path(os.fsdecode(path))
 
 
 def _inode_of(status: os.stat_result) -> Inode:

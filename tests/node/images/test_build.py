@@ -159,7 +159,6 @@ def test_failures_say_why(sh: Terminal, build: Build) -> None:
     assert "returned a non-zero code: 3" in failure("FROM base\nRUN exit 3")
     assert "executable file not found" in failure('FROM base\nRUN ["nothing"]')
     assert "Step" not in failure("FROM base\nRUN true\nEXPOSE http")
-    assert "write to /app instead" in failure("FROM host\nWORKDIR /usr/src/app-of-a-test")
     assert "linux/s390x is not supported" in failure("FROM base", "--platform linux/s390x")
     assert "started with --no-internet" in failure("FROM base\nRUN wget http://example.com")
     assert "started with --no-internet" in failure("FROM base\nADD http://example.com/a /")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import subprocess
 import sys
@@ -21,12 +22,17 @@ from tests.support.waiting import TIMEOUT_S
 pytestmark = pytest.mark.slow
 
 HAS_IPV6 = Path("/proc/net/if_inet6").exists()
+MOUNT = """
+import json, sys
+from shoal.node.edge.keeper.files import mount_container_rootfs
+mount_container_rootfs(*json.loads(sys.argv[1]))
+"""
 ENTER = """
 set -e
-folder=$1 layers=$2 binds=$3; shift 3
+folder=$1 binds=$2 python=$3 mount=$4 files=$5; shift 5
 hostname box; ip link set lo up
-mount -t tmpfs tmpfs "$folder"; cd "$folder"; mkdir upper work root
-mount -t overlay overlay -o "userxattr,lowerdir=$layers,upperdir=upper,workdir=work" root
+mount -t tmpfs tmpfs "$folder"; cd "$folder"
+"$python" -c "$mount" "$files"
 for bind in $binds; do
     mount --rbind "$bind" "root$bind"; mount -o remount,bind,ro,nosuid,nodev "root$bind"
 done
@@ -78,12 +84,13 @@ async def tree_of(
 def run(tree: MountableRootFileSystem, folder: Path, script: str) -> str:
     """What a shell script prints, as root of a container with these files."""
     environment = dict(line.split("=", 1) for line in ("HOME=/root", *tree.environment))
-    layers = ":".join(map(str, tree.layers))
+    files = json.dumps([str(folder), [*map(str, tree.layers)], tree.machine_folders_for_keeper])
     binds = " ".join(bind.destination for bind in tree.binds)
     assert all(str(bind.source) == bind.destination for bind in tree.binds)
     unshare = ["unshare", "--user", "--map-root-user", "--mount", "--net", "--uts", "--pid", "--fork"]
+    enter = ["sh", "-c", ENTER, "sh", str(folder), binds, sys.executable, MOUNT, files]
     done = subprocess.run(
-        [*unshare, "--kill-child", "sh", "-c", ENTER, "sh", folder, layers, binds, "/bin/sh", "-c", script],
+        [*unshare, "--kill-child", *enter, "/bin/sh", "-c", script],
         capture_output=True,
         text=True,
         env=environment,
@@ -182,9 +189,7 @@ async def test_a_container_sees_programs_of_the_machine_but_nothing_of_its_peopl
         == "/home:\n\n/mnt:\n\n/srv:\n\n/var/log:\n"
     )
     assert "shadow" not in run(tree, folder, "ls /etc")
-    assert run(tree, folder, "touch /etc/mine /tmp/mine; touch /usr/mine 2>&1 || true").endswith(
-        "Read-only file system\n"
-    )
+    assert run(tree, folder, "touch /etc/mine /tmp/mine /usr/mine; ls /usr/mine") == "/usr/mine\n"
 
 
 async def test_nginx_serves_its_folder_and_tells_who_asked(cache: Path, folder: Path) -> None:
@@ -244,7 +249,7 @@ async def test_the_packages_of_an_environment_import_read_only(
     tree = await tree_of("python", cache, environment(tmp_path))
     show = "import bought, mine, ssl, sys; print(bought.price, mine.answer, sys.prefix)"
     for name in ("python", "python3"):
-        assert run(tree, folder, f"{name} -c '{show}'") == f"3 42 {tmp_path}/venv\n"
+        assert run(tree, folder, f"{name} -c '{show}'") == "3 42 /usr/local\n"
     assert "Read-only" in run(tree, folder, f"touch {tmp_path}/source/new 2>&1 || true")
 
 
