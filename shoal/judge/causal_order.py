@@ -72,7 +72,11 @@ class CausalOrder:
             )
 
         newer, *rest = self._shortest_chain(is_newer, read)
-        return [*([newer] if old is None else self._shortest_chain(old.__eq__, newer)), *rest], newer
+        return [*([newer] if old is None else self.chain_between(old, newer)), *rest], newer
+
+    def chain_between(self, first: int, last: int) -> list[int]:
+        """Return a causal chain from an operation to one that is known to follow it."""
+        return self._shortest_chain(lambda place: place == first, last)
 
     def _index_writes(self) -> None:
         for place, write in enumerate(self.operations):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -31,18 +32,18 @@ def shoal_command(folder, *words):
     [
         ("play", "redirects", "register", ""),
         ("play", "reads-backups", "register", r"n\d answered .* had been (confirmed|read) .* n\d"),
-        ("play", "right", "causal", ""),
-        ("play", "ignores-tokens", "causal", r"n\d answered .* client \d+ wrote \d+ to key \d+ at n\d"),
+        ("play", "ignores-tokens", "causal", r"client \d+ wrote \d+ to key \d+ at n\d"),
         ("sim", "right", "causal", ""),
-        ("sim", "forgets-reads", "causal", r"n\d answered .* client \d+ read \d+ from key \d+ at n\d"),
-        ("sim", "keeps-its-own", "causal", r"the replicas differ: n\d"),
+        ("play", "forgets-reads", "causal", r"n\d answered .* client \d+ read \d+ from key \d+ at n\d"),
+        ("play", "keeps-its-own", "causal", r"replicas differ: n\d"),
     ],
 )
 @pytest.mark.usefixtures("crun")
 def test_a_store_gets_its_verdict_in_a_partition(engine, behaviour, model, finding, tmp_path, request):
     if engine == "sim":
         request.getfixturevalue("guest_kernel")
-    program = {"network": "app", "image": "python", "files": FILES}
+    program = {"network": "app", "image": "python", "files": "store"}
+    shutil.copytree(FILES, tmp_path / "store")
     scenario = {
         "networks": {"app": {}},
         "containers": {

@@ -50,6 +50,16 @@ def index_overwritten_values(history: Operations) -> Callable[[Operation], Missi
     return missing
 
 
+def explain_replacement(history: Operations, write: Operation, read: Operation) -> str:
+    """Tell why a write that a final read lacks comes after the value read; "" if the read has no value."""
+    if read.result is None:
+        return ""
+    order = CausalOrder(map(with_hashable_values, history))
+    old = order.writes[read.key, with_hashable_values(read).result]
+    chain = order.chain_between(old, order.writes[write.key, write.argument])
+    return _tell(_without_idle_steps([order.operations[place] for place in chain]))
+
+
 def _first_finding_of_each_pattern(order: CausalOrder) -> Iterator[Finding]:
     def end_of(place: int) -> float:
         return order.operations[place].end

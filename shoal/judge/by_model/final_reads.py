@@ -74,7 +74,7 @@ def judge_with_final_reads(
         if reason := _describe_writes_on_down_containers(confirmed, ending, lost):
             lost, reasons = None, [reason]
         else:
-            losses.append(_lost_write_finding(model, final, len(confirmed), lost))
+            losses.append(_lost_write_finding(model, history, final, lost))
     elif lost is not None and lost.doubt:
         reasons.append(lost.doubt)
         lost = None
@@ -216,19 +216,22 @@ def _container_of(operation: Operation) -> str:
 
 
 def _lost_write_finding(
-    model: WorkloadModelJudge, final: ReplicaReadComparison, confirmed: int, lost: MissingWrites
+    model: WorkloadModelJudge, history: Operations, final: ReplicaReadComparison, lost: MissingWrites
 ) -> Finding:
     least, are = "" if lost.writes else "at least ", "was" if lost.number == 1 else "were"
-    sentence = f"{least}{lost.number:,} of {counted(confirmed, 'confirmed write')} {are} lost"
-    at = max(read.end for reads in final.answers.values() for read in reads.values())
-    sentence += describe_missing_writes(lost)
+    confirmed = counted(len(confirmed_writes(history)), "confirmed write")
+    sentence = f"{least}{lost.number:,} of {confirmed} {are} lost{describe_missing_writes(lost)}"
     first = min(lost.writes, key=lambda write: write.end, default=None)
     if first is not None and first.server and not model.has_lists:
-        register = "the register" if first.key == "" else f"key {first.key}"
+        ((key, value),) = written_key_value_pairs(first)
+        register = "the register" if key == "" else f"key {key}"
         sentence += (
-            f"; at the end, {register} is as before the write of {written_key_value_pairs(first)[0][1]}: "
+            f"; at the end, {register} is as before the write of {value}: {final.describe_answers(key)}"
         )
-        sentence += final.describe_answers(first.key)
+        read = next(iter(final.answers.values()))[key]
+        if model.explain_missing and (why := model.explain_missing(history, first, read)):
+            sentence += f", although {why}"
+    at = max(read.end for reads in final.answers.values() for read in reads.values())
     return Finding("lost write", sentence, at, lost.writes[:1])
 
 

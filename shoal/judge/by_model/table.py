@@ -39,6 +39,7 @@ JUDGES = {
         causal.judge_causal,
         {"write": "any", "read": "any"},
         index_missing=causal.index_overwritten_values,
+        explain_missing=causal.explain_replacement,
         converges=True,
     ),
     "counter": WorkloadModelJudge(

@@ -91,5 +91,7 @@ class WorkloadModelJudge(NamedTuple):
     has_initial: bool = False
     index_missing: Callable[[Operations], Callable[[Operation], MissingWrites]] | None = None
     """Takes the place of ``missing`` if the operations on other keys matter. It gets the whole history."""
+    explain_missing: Callable[[Operations, Operation, Operation], str] | None = None
+    """Tells why a write should be in the final read that lacks it, given the history, if time does not."""
     converges: bool = False
     """Whether the replicas may differ during the run, and promise only to agree at its end."""

@@ -94,9 +94,6 @@ class WorkloadModel:
         """Choose the next operation of a client that only reads; None if there is nothing to read yet."""
         return Request(self.read)
 
-    def note_move(self, client: str) -> None:
-        """Note that a client has gone to another replica, if the model ``has_moving_clients``."""
-
     def kind_of(self, function: str, argument: Any) -> Kind:
         """Classify the operation named ``function`` as either "read" or "write"."""
         return "read" if function == self.read else "write"

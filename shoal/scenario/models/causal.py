@@ -14,8 +14,6 @@ KEYS_PER_FURTHER_WRITE = 20
 """Later keys get more writes, so that the final reads of a long run have few enough keys."""
 OLD_KEY_RATE = 0.2
 """The share of the reads that may go to a key which has just had its last write."""
-PROBE_RATE = 0.7
-"""How often a client that has moved first reads a key on which it depends."""
 KEYS_REMEMBERED = 3
 
 
@@ -37,15 +35,10 @@ class CausalModel(WorkloadModel):
         """By client: the keys that have lately entered its causal past, the latest first."""
         self._written_after: dict[int, tuple[int, ...]] = {}
         """By value: the keys on which its writer depended."""
-        self._has_moved: set[str] = set()
         for _ in range(self.key_count):
             self._add_key()
 
     def choose_next_operation(self, client: str) -> Request:
-        if client in self._has_moved:
-            self._has_moved.remove(client)
-            if self._reads and (keys := self._depends_on.get(client)) and self._rng.random() < PROBE_RATE:
-                return Request(self.read, key=self._rng.choice((keys[0], *keys)))
         if self.latest is not None and self._rng.random() < self._reads:
             return self.choose_next_read()
         key = self._rng.choice(list(self._writes_left))
@@ -61,8 +54,15 @@ class CausalModel(WorkloadModel):
             return Request(self.read, key=self._rng.randint(oldest, self._last_key))
         return Request(self.read, key=self._rng.choice(list(self._writes_left)))
 
-    def note_move(self, client: str) -> None:
-        self._has_moved.add(client)
+    @property
+    def has_reads(self) -> bool:
+        """Whether the clients that write may read, too."""
+        return self._reads > 0
+
+    def choose_dependent_read(self, client: str) -> Request | None:
+        """Choose a read of a key that has lately entered a client's causal past; None if that is empty."""
+        keys = self._depends_on.get(client)
+        return Request(self.read, key=self._rng.choice((keys[0], *keys))) if keys else None
 
     def record_outcome(self, operation: OperationResult, *, is_refused: bool) -> OperationResult:
         known = self._depends_on.get(operation.client, ())

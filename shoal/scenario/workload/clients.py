@@ -13,13 +13,13 @@ import random
 from collections.abc import Callable, Collection
 from dataclasses import replace
 
-from shoal.judge.by_model.final_reads import MOVING_CLIENT
 from shoal.judge.verdict import Finding, Verdict
 from shoal.node.tasks import TaskScope
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.models.base import Request
+from shoal.scenario.models.causal import CausalModel
 from shoal.scenario.ready.client import ReadyClient
 from shoal.scenario.ready.drivers.http_store import key_name
 from shoal.scenario.ready.preparation import take_store
@@ -27,7 +27,7 @@ from shoal.scenario.results.workload_result import OperationResult, WorkloadResu
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.systems import HTTP, SYSTEMS
 from shoal.scenario.workload.checkups import CheckupReader
-from shoal.scenario.workload.moving import MovingClient
+from shoal.scenario.workload.moving import MovingClient, MovingClients
 from shoal.scenario.workload.operations import NEW_KEY, Client, OperationRunner
 from shoal.scenario.workload.pace import SLOWED_S, Pace
 from shoal.scenario.workload.programs import (
@@ -77,7 +77,9 @@ class WorkloadRunner:
         )
         self._checkups = CheckupReader(self._recording, faults, testbed.now)
         self._clients: dict[str, Client] = {}
-        self._moving_names = (f"{MOVING_CLIENT}{number}" for number in itertools.count(1))
+        self._moving: MovingClients | None = None
+        if isinstance(model, CausalModel) and spec.carry is not None:
+            self._moving = MovingClients(model, spec.source_containers, self._create_ready_client, self._rng)
         self.store: WorkloadStore | None = None
         """What was prepared for its ready clients."""
         self.on_store: Callable[[WorkloadStore], None] = lambda _: None
@@ -248,13 +250,9 @@ class WorkloadRunner:
         spec = self.spec
         place = number // len(spec.source_containers) + 1
         name = f"{container}/{place}" if spec.clients_per_container > 1 or spec.readers else container
-        moving = None
-        if self._model.has_moving_clients and spec.carry is not None:
-            moving = MovingClient(
-                container, spec.source_containers, self._moving_names, self._create_ready_client, self._rng
-            )
-            self._clients[moving.client.name] = moving.client
+        moving = MovingClient(container, self._moving) if self._moving else None
         client = moving.client if moving else self._get_or_create_client(name, container)
+        self._clients[client.name] = client
         at, unknown_in_a_row = self.pace.first_time(number, self._testbed.now()), 0
         if spec.system and place <= spec.clients_per_container:
             at = self._testbed.now()  # such short operations overlap only if they begin together
@@ -268,12 +266,15 @@ class WorkloadRunner:
             elif client.container in self.pace.slowed and self._testbed.now() % SLOWED_S > ROUND_S:
                 at = max(at, self._testbed.now() + ROUND_S / 2)
             elif place > spec.clients_per_container:
-                if read := self._model.choose_next_read():
+                if (
+                    read := moving.choose_request(may_write=False)
+                    if moving
+                    else self._model.choose_next_read()
+                ):
                     client = self._move(client, moving, await self._operations.send_and_record(client, read))
             else:
-                operation = await self._operations.send_and_record(
-                    client, self._model.choose_next_operation(name)
-                )
+                request = moving.choose_request() if moving else self._model.choose_next_operation(name)
+                operation = await self._operations.send_and_record(client, request)
                 unknown_in_a_row = unknown_in_a_row + 1 if operation.outcome == "unknown" else 0
                 if spec.recovery is None:  # a client that backs off could miss that limit
                     at = self.pace.after_unknown_outcomes(unknown_in_a_row, at, self._testbed.now())
@@ -293,8 +294,6 @@ class WorkloadRunner:
             self._recording.notes[NOTHING_TO_CARRY] = None
         del self._clients[client.name]
         client = moving.move_after(operation)
-        if client.container != operation.container:
-            self._model.note_move(client.name)
         self._clients[client.name] = client
         return client
 

@@ -6,9 +6,13 @@ soon serves a client that has seen both sides nowhere. So such a client gives wa
 
 from __future__ import annotations
 
+import itertools
 import random
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 
+from shoal.judge.by_model.final_reads import MOVING_CLIENT
+from shoal.scenario.models.base import Request
+from shoal.scenario.models.causal import CausalModel
 from shoal.scenario.ready.client import ReadyClient
 from shoal.scenario.results.workload_result import OperationResult
 from shoal.scenario.workload.operations import Client
@@ -17,36 +21,54 @@ MOVE_RATE = 0.5
 """How often a client goes to another replica after a success."""
 LEAVE_RATE = 0.05
 """How often it gives way even then. Only a client that has seen little shows what its token has left out."""
+PROBE_RATE = 0.7
+"""How often a client that has moved first reads a key on which it depends."""
+READER_RATE = 0.2
+"""The share of the new clients that only read. The token of a write would cover up a wrong one of a read."""
 FAILURES_MAX = 2
 """After so many operations in a row without a success, a client gives way."""
 
 
-class MovingClient:
-    """Stands for one client at a time. Each begins at ``home``, and takes the next of ``names``."""
+class MovingClients:
+    """What the moving clients of one workload share. ``connect`` returns a new program in a container."""
 
     def __init__(
         self,
-        home: str,
+        model: CausalModel,
         replicas: Sequence[str],
-        names: Iterator[str],
         connect: Callable[[str], ReadyClient],
         rng: random.Random,
     ) -> None:
-        self._home, self._replicas, self._names, self._connect, self._rng = (
-            home,
-            replicas,
-            names,
-            connect,
-            rng,
-        )
-        self._program = connect(home)
-        self.client = Client(next(names), home, self._program)
+        self.model, self.replicas, self.connect, self.rng = model, replicas, connect, rng
+        self.names = (f"{MOVING_CLIENT}{number}" for number in itertools.count(1))
+
+
+class MovingClient:
+    """Stands for one client at a time. Each begins at the replica ``home``."""
+
+    def __init__(self, home: str, shared: MovingClients) -> None:
+        self._home, self._shared, self._rng = home, shared, shared.rng
+        self._program = shared.connect(home)
+        self.client = Client(next(shared.names), home, self._program)
         self._served_at, self._failures = home, 0
+        self._has_moved = self._only_reads = False
 
     @property
     def has_token(self) -> bool:
         """Whether an answer has given the client a token."""
         return bool(self._program.token != self._program.first_token)
+
+    def choose_request(self, *, may_write: bool = True) -> Request:
+        """Choose the client's next operation."""
+        model, name = self._shared.model, self.client.name
+        is_probing = (
+            self._has_moved and (model.has_reads or not may_write) and self._rng.random() < PROBE_RATE
+        )
+        if is_probing and (read := model.choose_dependent_read(name)):
+            return read
+        if may_write and not self._only_reads:
+            return model.choose_next_operation(name)
+        return model.choose_next_read()
 
     def move_after(self, operation: OperationResult) -> Client:
         """Decide who makes the operation after this one, and where."""
@@ -57,16 +79,18 @@ class MovingClient:
             self._failures += 1
         if self._failures >= FAILURES_MAX or self._rng.random() < LEAVE_RATE:
             self._served_at, self._failures = self._home, 0
-            self._go(next(self._names), self._home)
+            self._only_reads = self._shared.model.has_reads and self._rng.random() < READER_RATE
+            self._go(next(self._shared.names), self._home)
         elif self._failures and self._served_at != here:
             self._go(self.client.name, self._served_at)
         elif self._failures or self._rng.random() < MOVE_RATE:
-            others = [name for name in self._replicas if name != here]
+            others = [name for name in self._shared.replicas if name != here]
             self._go(self.client.name, self._rng.choice(others or [here]))
+        self._has_moved = self.client.container != here
         return self.client
 
     def _go(self, name: str, container: str) -> None:
-        earlier, self._program = self._program, self._connect(container)
+        earlier, self._program = self._program, self._shared.connect(container)
         earlier.close()
         if name == self.client.name:
             self._program.token = earlier.token

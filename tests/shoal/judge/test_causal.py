@@ -66,7 +66,8 @@ def test_small_histories_get_the_verdict_of_a_search_through_all_orders():
         (
             "a:wx1@n1 a:wx2@n1 n1:rx1 n2:rx1",
             "1 of 2 confirmed writes was lost: 2, confirmed for key x by n1 at 1.50 s; "
-            "at the end, key x is as before the write of 2: n1 and n2 answer 1",
+            "at the end, key x is as before the write of 2: n1 and n2 answer 1, "
+            "although a wrote 1 to key x at n1, then wrote 2 to key x at n1",
         ),
         (
             "a:wx1@n1 b:wx2@n2 n1:rx1 n2:rx2 n3:rx1",

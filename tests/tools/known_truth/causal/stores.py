@@ -14,9 +14,10 @@ from typing import Any, NamedTuple
 
 from shoal.judge.by_model.terms import FinalState
 from shoal.scenario.models.base import Request
+from shoal.scenario.models.causal import CausalModel
 from shoal.scenario.results.workload_result import OperationResult, WorkloadResult
 from shoal.scenario.schema.background import ScenarioTraffic
-from shoal.scenario.workload.moving import MovingClient
+from shoal.scenario.workload.moving import MovingClient, MovingClients
 from shoal.scenario.workload.operations import Client
 from shoal.scenario.workload.recording import WorkloadRecording
 from shoal.scenario.workload.verdict import judge_workload
@@ -170,7 +171,7 @@ def play(behaviour: str, seed: int) -> Played:
     rng = random.Random(f"{behaviour}/{seed}")
     store, truth = Store(behaviour, rng), _Truth()
     spec = ScenarioTraffic(source=tuple(store.replicas), system="http", model="causal", carry="token")
-    model, names = spec.create_workload_model(rng), (f"client {number}" for number in itertools.count(1))
+    model = CausalModel(rng, keys=spec.key_count)
     recording = WorkloadRecording(spec, model, spec.name, 0, STEPS * STEP_S)
 
     def connect(_replica: str) -> Any:
@@ -199,11 +200,10 @@ def play(behaviour: str, seed: int) -> Played:
         return operation
 
     homes = spec.source_containers * spec.clients_per_container
-    clients = [MovingClient(home, spec.source_containers, names, connect, rng) for home in homes]
+    shared = MovingClients(model, spec.source_containers, connect, rng)
+    clients = [MovingClient(home, shared) for home in homes]
     for moving in rng.choices(clients, k=STEPS):
-        operation = perform(moving.client, model.choose_next_operation(moving.client.name), "run")
-        if moving.move_after(operation).container != operation.container:
-            model.note_move(moving.client.name)
+        moving.move_after(perform(moving.client, moving.choose_request(), "run"))
     store.step, store.is_over = store.step + STEPS, True
     for _ in range(STEPS):
         store.deliver()
