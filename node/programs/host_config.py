@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from ..errors import Failed
 from ..model.container import ContainerSpec
+from ..runtime.capabilities import DEFAULT, EVERY
 from ..stack.stack import IpStack
 from . import sysctl
 from .kernel_files import FORWARDING, path_of_sysctl
@@ -18,10 +19,14 @@ WITHOUT_EFFECT = {
     "ReadonlyRootfs": "--read-only",
     "DeviceRequests": "--gpus",
     "Devices": "--device",
+    "CapAdd": "--cap-add",
     "CapDrop": "--cap-drop",
     "PidMode": "--pid",
     "Sysctls": "--sysctl",
     "Ulimits": "--ulimit",
+    "Init": "--init",
+    "IpcMode": "--ipc",
+    "SecurityOpt": "--security-opt",
 }
 """HostConfig fields that have no effect on stub programs, with the CLI options that set them."""
 
@@ -31,7 +36,14 @@ def ignored_option_warnings(spec: ContainerSpec) -> Sequence[str]:
 
     The result is a list with that single warning, or an empty list if no option is ignored.
     """
-    given = {**spec.host_config, "Sysctls": _sysctls(spec).keys() - _effective_sysctls(spec).keys()}
+    host = spec.host_config
+    given = {
+        **host,
+        "Sysctls": _sysctls(spec).keys() - _effective_sysctls(spec).keys(),
+        "CapAdd": _ignored_capabilities(host.get("CapAdd") or ()) - {EVERY, *DEFAULT},
+        "CapDrop": _ignored_capabilities(host.get("CapDrop") or ()),
+        "IpcMode": host.get("IpcMode") not in (None, "", "private", "shareable"),
+    }
     idle = [option for key, option in WITHOUT_EFFECT.items() if given.get(key)]
     return [f"Without effect in an emulated container: {', '.join(idle)}"] if idle else []
 
@@ -43,6 +55,11 @@ def apply_sysctls(spec: ContainerSpec, stack: IpStack) -> None:
             sysctl.set_value(stack, name, value)
         except OSError as error:
             raise Failed(f"{NOT_STARTED}write to {path_of_sysctl(name)}: {error.strerror}") from None
+
+
+def _ignored_capabilities(names: Sequence[str]) -> set[str]:
+    """Return those of the capabilities that no stub checks."""
+    return {name.upper().removeprefix("CAP_") for name in names} - {"NET_ADMIN"}
 
 
 def _sysctls(spec: ContainerSpec) -> dict[str, str]:

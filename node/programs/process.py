@@ -143,6 +143,8 @@ class Process:
     pid: int
     signals: SignalHandlers
     user: User = ROOT
+    is_privileged: bool = False
+    """Whether `docker exec --privileged` has given all capabilities to this program and its children."""
 
     @property
     def sandbox(self) -> Sandbox:
@@ -163,8 +165,8 @@ class Process:
 
     @property
     def is_network_admin(self) -> bool:
-        """Whether the process has CAP_NET_ADMIN. Only root gets the capabilities of its container."""
-        return self.user.uid == 0 and "NET_ADMIN" in self.userland.capabilities
+        """Whether the process has CAP_NET_ADMIN. Only root gets capabilities."""
+        return self.user.uid == 0 and (self.is_privileged or "NET_ADMIN" in self.userland.capabilities)
 
     def start(
         self,

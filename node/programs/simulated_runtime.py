@@ -25,6 +25,7 @@ from ..model.processes import ContainerProcesses
 from ..runtime import capabilities, users
 from ..runtime.catalogue import Image
 from ..runtime.console import Console
+from ..runtime.environment import environment_for_exec, merge_environment
 from ..runtime.runtime import Limit, NotExecutable, ProgramSpec, describe_chdir_failure
 from ..runtime.signals import SIGKILL
 from ..runtime.users import User
@@ -60,7 +61,7 @@ class SimulatedTask:
 
     def __post_init__(self) -> None:
         self.working_directory = self.process.working_directory
-        self.environment = dict(self.process.environment)
+        self.environment = [f"{name}={value}" for name, value in self.process.environment.items()]
         """The environment at the start; `docker exec` begins with it."""
         self.others: dict[SimulatedTask, None] = {}
         """Programs that `docker exec` started; they end with this one."""
@@ -194,11 +195,10 @@ class SimulatedTask:
                 f"OCI runtime exec failed: exec failed: unable to start container process: {reason}",
                 exists=exists,
             )
-        home = {"HOME": user.home} if spec.user else {}
-        given = dict(text.partition("=")[::2] for text in spec.environment)
-        environment = {**self.environment, **home, **given}
+        environment = environment_for_exec(self.environment, self.user.home, spec, user.home)
         process = _new_process(self.userland, spec.command, environment, console, user, tty=spec.tty)
         process.working_directory = directory
+        process.is_privileged = spec.privileged
         if not spec.attach_stdin:
             process.stdin.close_write_end()
         task = SimulatedTask(self.userland, process, console, self._bug)
@@ -337,7 +337,7 @@ class SimulatedRuntime:
             capabilities=capabilities.effective_capabilities(spec.host_config),
             report_gap=partial(self.report_gap, container),
         )
-        environment = _merge_environment(program, user.home)
+        environment = _main_environment(program, user.home)
         process = _new_process(userland, arguments, environment, program.console, user, tty=spec.tty)
         process.working_directory = directory
         if not spec.open_stdin:
@@ -373,7 +373,7 @@ def _exec_error(
 def _new_process(
     userland: SharedStubContainerState,
     arguments: tuple[str, ...],
-    environment: dict[str, str],
+    environment: Sequence[str],
     console: Console,
     user: User,
     *,
@@ -384,7 +384,7 @@ def _new_process(
     return Process(
         userland=userland,
         arguments=arguments,
-        environment=environment,
+        environment=dict(variable.partition("=")[::2] for variable in environment),
         working_directory="/",
         stdin=Pipe(),
         stdout=ProgramOutputStream(
@@ -400,19 +400,14 @@ def _new_process(
     )
 
 
-def _merge_environment(program: ProgramSpec, home: str) -> dict[str, str]:
+def _main_environment(program: ProgramSpec, home: str) -> list[str]:
     """Return the environment variables of a container's main program.
 
     The variables of the image and the user override Docker's defaults, such as PATH and HOSTNAME.
     """
-    environment = {
-        "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-        "HOSTNAME": program.hostname,
-        **({"TERM": "xterm"} if program.container.spec.tty else {}),
-    }
-    for text in program.environment:
-        name, equals, value = text.partition("=")
-        if equals:
-            environment[name] = value
-    environment.setdefault("HOME", home)
-    return environment
+    defaults = [
+        "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+        f"HOSTNAME={program.hostname}",
+        *(["TERM=xterm"] if program.container.spec.tty else []),
+    ]
+    return merge_environment([*defaults, *program.environment], home)

@@ -68,7 +68,8 @@ def set_value(stack: IpStack, name: str, value: str) -> None:
 def check_writable(process: Process) -> None:
     """Raise OSError unless the process may change sysctls.
 
-    The process needs CAP_NET_ADMIN, and must not be in the host's network namespace.
+    The process needs CAP_NET_ADMIN, and must not be in the host's network namespace. Its container needs the
+    capability too: otherwise /proc/sys is mounted read-only, which `docker exec --privileged` cannot change.
     """
     if "NET_ADMIN" not in process.userland.capabilities or process.sandbox.stack.forwarding:
         raise os_error(errno.EROFS)

@@ -14,6 +14,7 @@ from typing import Any
 from ...errors import Failed
 from ...model.image import OWNER_MAX
 from ...model.mount import MountPoint
+from ...runtime.environment import merge_environment
 from ...runtime.runtime import ProgramSpec
 from ...runtime.users import User, all_groups
 from ..builtin_images.root_trees import MountableRootFileSystem
@@ -168,22 +169,6 @@ def capability_sets(names: Sequence[str]) -> dict[str, list[str]]:
     """Build a process's "capabilities" section."""
     full = [f"CAP_{name}" for name in names]
     return dict.fromkeys(("bounding", "effective", "permitted"), full)
-
-
-def merge_environment(variables: Sequence[str], home: str) -> list[str]:
-    """Merge NAME=value variables: the last value wins, and a name without "=" removes the variable.
-
-    HOME is added at the end if it is missing.
-    """
-    values: dict[str, str] = {}
-    for text in variables:
-        name, equals, value = text.partition("=")
-        if equals:
-            values[name] = value
-        else:
-            values.pop(name, None)
-    values.setdefault("HOME", home)
-    return [f"{name}={value}" for name, value in values.items()]
 
 
 def _system_mounts(

@@ -28,6 +28,7 @@ from ...model.output import STDERR, STDOUT
 from ...model.processes import ContainerProcesses
 from ...runtime import users
 from ...runtime.console import Console
+from ...runtime.environment import environment_for_exec
 from ...runtime.runtime import NotExecutable, describe_chdir_failure
 from ...runtime.users import User
 from ...tasks import start_task
@@ -35,7 +36,7 @@ from ..keeper.messages import P, ReplySender, Request
 from ..keeper.own_id import ROOT_STAND_IN, of_container
 from ..keeper.requests import FileRequestHandlers, ProgramRequestHandlers
 from ..keeper_client.connection import ANSWER_S, ExitStatus, KeeperClient, KeeperError
-from .bundle import build_oci_user_section, capability_sets, merge_environment
+from .bundle import build_oci_user_section, capability_sets
 from .confinement import allowed_capabilities
 from .limitations import require_existing_user
 from .machine import MachineProperties
@@ -219,14 +220,12 @@ class RealContainerProcess:
             raise Failed(f"{EXEC_FAILED}Cwd must be an absolute path")
         own_id = of_container(self._directory)
         user = require_existing_user(user, own_id, self._keeper.remedy)
-        home, term = f"HOME={self.user.home}", ["TERM=xterm"] if spec.tty else []
-        own = [variable for variable in self._process["env"] if variable != home]
         process = {
             **self._process,
             "terminal": spec.tty,
             "consoleSize": {"height": spec.console_size[0], "width": spec.console_size[1]},
             "args": list(spec.command),
-            "env": merge_environment([*own, *term, *spec.environment], user.home),
+            "env": environment_for_exec(self._process["env"], self.user.home, spec, user.home),
             "cwd": spec.working_directory or self._process["cwd"],
             "user": build_oci_user_section(user, own_id),
         }
