@@ -61,4 +61,8 @@ checks:
       - why: <<alone>> must have no interface but lo.
         hint: A container that only lacks published ports can still reach others.
         steps:
-          - {do: exec, container: <<alone>>, command: [sh, -c, '! ip addr | grep "scope global"']}
+          - {do: exec, container: <<alone>>, command: [sh, -c, '! ip addr | grep -E "scope global|^[0-9]+: eth"']}
+      - why: <<alone>> must keep running, but its sleep ends within ten minutes.
+        hint: Use sleep infinity.
+        steps:
+          - {do: exec, container: <<alone>>, command: [sh, -c, '! ps | grep -E "^ *1 .*:[0-9]+ (sh -c )?sleep ([1-5]?[0-9]{1,2}s?|[0-9]m)$"']}

@@ -22,11 +22,16 @@ checks:
       - why: No container <<web>> runs on node-1.
         inspect: {container: <<web>>, on: node-1, field: State.Running}
         is: true
+      - {why: <<web>> is no nginx., inspect: {container: <<web>>, on: node-1, field: Config.Cmd}, contains: nginx}
       - why: node-2 gets no page from port <<port>> of node-1.
         hint: The ports may be the wrong way round; that of the host comes first. No other machine reaches a port on 127.0.0.1 only.
         steps:
           - {do: run, name: check-visitor, container: {on: node-2, network: host}}
           - {do: expect, from: check-visitor, fetches: "192.168.65.2:<<port>>", within: 3s}
+      - why: The page at port <<port>> is not that of <<web>>.
+        hint: Another container publishes the port.
+        inspect: {container: <<web>>, on: node-1, field: HostConfig.PortBindings}
+        contains: "<<port>>"
   - name: The way out
     points: 1
     conditions:
@@ -50,6 +55,7 @@ checks:
         hint: Did another container have port 80 before it?
         inspect: {container: <<direct>>, field: State.Running}
         is: true
+      - {why: <<direct>> must itself be an nginx., inspect: {container: <<direct>>, field: Config.Cmd}, contains: nginx}
       - why: node-2 gets no page from port 80 of node-1.
         steps:
           - {do: run, name: check-neighbour, container: {on: node-2}}

@@ -18,3 +18,15 @@ the later one wins:
   replace: [["survivor: <<direct>>", "survivor: <<late>>"]]
   loses: ["Two servers, one port"]
   says: does not run
+the port of another container:
+  replace: [["--name <<web>> -p", "--name <<web>> nginx; docker run -d -p"]]
+  loses: [A published port]
+  says: Another container publishes
+another server:
+  replace: [[":80 nginx", ":80 traefik/whoami"]]
+  loses: [A published port]
+  says: is no nginx
+port 80 from another container:
+  replace: [["--network host nginx", "--network host alpine sleep infinity; docker run -d -p 80:80 nginx"]]
+  loses: [The network of the host]
+  says: must itself be

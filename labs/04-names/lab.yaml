@@ -44,6 +44,8 @@ checks:
         hint: Each of them needs the alias, and no other network.
         steps:
           - {do: expect, from: check-asker, resolves: <<alias>>, addresses: [<<one>>, <<two>>]}
+      - {why: &servers Both servers must be in <<net>> and in no other network., inspect: {container: <<one>>, field: NetworkSettings.Networks, keys: true}, is: <<net>>}
+      - {why: *servers, inspect: {container: <<two>>, field: NetworkSettings.Networks, keys: true}, is: <<net>>}
   - name: The client outlives a server
     points: 2
     after: [One name for two servers]
@@ -52,6 +54,12 @@ checks:
         steps:
           - &forget {do: exec, container: <<client>>, command: [rm, -f, /page]}
           - &fetched {do: exec, container: <<client>>, command: [grep, Server, /page], within: 8s}
+      - why: <<client>> must be in <<net>> and in no other network.
+        inspect: {container: <<client>>, field: NetworkSettings.Networks, keys: true}
+        is: <<net>>
+      - why: <<client>> must get the page every second.
+        steps:
+          - {do: exec, container: <<client>>, command: [sh, -c, "for n in 1 2 3 4 5; do rm -f /page; sleep 1.5; ls /page || exit 1; done"]}
       - why: <<client>> must go on getting the page while either server is killed and started again.
         hint: It must ask for the name each time, and keep no address. With --add-host, it never asks the name server. A server with --rm cannot start again.
         steps:
@@ -68,3 +76,12 @@ checks:
           - {do: kill, container: <<one>>, for: 1m}
           - {do: kill, container: <<two>>, for: 1m}
           - {do: exec, container: <<client>>, command: [sh, -c, "rm -f /page; sleep 8; grep Server /page && exit 1; true"]}
+      - why: <<client>> must also get the page from a new server with the name <<alias>>, while both others are down.
+        hint: It knows the names or addresses of the two servers by heart.
+        steps:
+          - {do: kill, container: <<one>>, for: 1m}
+          - {do: kill, container: <<two>>, for: 1m}
+          - {do: run, name: check-server, container: {on: node-1, image: nginx, network: <<net>>, aliases: [<<alias>>], address: 10.<<octet>>.0.253}}
+          - *forget
+          - *fetched
+          - {do: remove, container: check-server}

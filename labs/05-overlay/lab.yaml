@@ -41,12 +41,19 @@ checks:
         is: true
       - {why: <<client>> does not run on <<near>>., inspect: {container: <<client>>, on: <<near>>, field: State.Running}, is: true}
       - {why: <<server>> does not run on <<far>>., inspect: {container: <<server>>, on: <<far>>, field: State.Running}, is: true}
-      - why: <<server>> publishes a port, which the task forbids.
-        hint: That is a detour over the LAN, and an overlay needs none.
+      - why: &ports A container publishes a port, which the task forbids.
+        hint: &ports-hint That is a detour over the LAN, and an overlay needs none.
         inspect: {container: <<server>>, field: HostConfig.PortBindings}
         is: ""
+      - {why: *ports, hint: *ports-hint, inspect: {container: <<client>>, field: HostConfig.PortBindings}, is: ""}
+      - {why: &all-ports "A container publishes its ports with -P, which the task forbids.", inspect: {container: <<server>>, field: HostConfig.PublishAllPorts}, is: false}
+      - {why: *all-ports, inspect: {container: <<client>>, field: HostConfig.PublishAllPorts}, is: false}
+      - {why: <<server>> is no nginx., inspect: {container: <<server>>, field: Config.Cmd}, contains: nginx}
       - why: <<client>> is not in <<net>>.
         inspect: {container: <<client>>, field: NetworkSettings.Networks.<<net>>.IPAddress}
+        is_not: ""
+      - why: <<server>> has no endpoint in <<net>>.
+        inspect: {container: <<server>>, field: NetworkSettings.Networks.<<net>>.IPAddress}
         is_not: ""
       - why: <<client>> gets no page from <<server>>.
         hint: Both must be in <<net>>.
@@ -70,3 +77,12 @@ checks:
         steps:
           - {do: mtu, mtu: <<mtu>>, on: [<<far>>], for: 1m}
           - {do: exec, container: <<client>>, command: [ping, -c, "1", -W, "1", -s, "3000", <<server>>]}
+      - why: Packets of any size must arrive in <<net>>, also between new containers.
+        hint: The network's MTU is larger than that of the path. A smaller one in single containers does not help the others.
+        steps:
+          - {do: mtu, mtu: <<mtu>>, on: [<<far>>], for: 1m}
+          - {do: run, name: check-near, container: {on: <<near>>, network: <<net>>}}
+          - {do: run, name: check-far, container: {on: <<far>>, network: <<net>>}}
+          - {do: expect, from: check-near, to: check-far, reachable: true, within: 3s}
+          # For each MTU in `vary`, the ping that is one byte too large for the path.
+          - {do: exec, container: check-near, command: [sh, -c, "for size in 1223 1243 1263 1283 1303 1323; do ping -c 1 -W 1 -s $size check-far || exit 1; done"]}

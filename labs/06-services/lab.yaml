@@ -21,6 +21,11 @@ checks:
       - why: The service <<service>> does not have <<replicas>> running tasks.
         steps:
           - {do: expect, service: <<service>>, running: <<replicas>>, converged: true, within: 60s}
+      - why: <<service>> must ask for <<replicas>> replicas.
+        hint: A global service has one task on each host, however many hosts there are.
+        inspect: {service: <<service>>, field: Spec.Mode.Replicated.Replicas}
+        is: <<replicas>>
+      - {why: The tasks of <<service>> are no nginx., inspect: {service: <<service>>, field: Spec.TaskTemplate.ContainerSpec.Image}, contains: nginx}
       # Before the update, which may leave a host without a task if it starts the new tasks first.
       - why: <<service>> must have tasks on all three hosts.
         hint: Tasks that are bound to some hosts have no place if these leave.
@@ -38,6 +43,11 @@ checks:
         hint: A service has a virtual address only in the networks that it joins.
         steps:
           - {do: expect, from: <<client>>, fetches: <<service>>, within: 3s}
+      - why: <<service>> must be in <<net>>.
+        hint: <<client>> reaches it through another network.
+        steps:
+          - {do: run, name: check-asker, container: {on: node-1, network: <<net>>}}
+          - {do: expect, from: check-asker, fetches: <<service>>, within: 3s}
   - name: Each host has the port
     points: 1
     after: [The replicas run]
@@ -48,6 +58,12 @@ checks:
           - {do: run, name: check-visitor, container: {on: node-1}}
           - {do: expect, from: check-visitor, fetches: "192.168.65.3:<<port>>", within: 3s}
           - {do: expect, from: check-visitor, fetches: "192.168.65.4:<<port>>", within: 3s}
+          - {do: run, name: check-neighbour, container: {on: node-2}}
+          - {do: expect, from: check-neighbour, fetches: "192.168.65.2:<<port>>", within: 3s}
+      - why: The page at port <<port>> is not that of <<service>>.
+        hint: Something else publishes the port.
+        inspect: {service: <<service>>, field: Endpoint.Ports}
+        contains: '"PublishedPort": <<port>>'
   - name: An update loses nothing
     points: 1
     after: [The replicas run]
@@ -57,6 +73,9 @@ checks:
         hint: By default, it then stops all tasks at the same time, and nobody answers.
         inspect: {service: <<service>>, field: Spec.UpdateConfig.Parallelism}
         is_not: 0
+      - why: An update must replace fewer than all <<replicas>> tasks at a time.
+        inspect: {service: <<service>>, field: Spec.UpdateConfig.Parallelism}
+        below: <<replicas>>
       - why: An update must end within a minute, and <<client>> may lose at most two requests in it.
         hint: If an update stops all tasks at the same time, nobody answers.
         traffic:
@@ -71,4 +90,4 @@ checks:
       - why: All tasks must run again within a minute after <<drained>> is drained.
         steps:
           - {do: update-node, node: <<drained>>, availability: drain}
-          - {at: 2s, do: expect, service: <<service>>, converged: true, within: 60s}
+          - {at: 2s, do: expect, service: <<service>>, running: <<replicas>>, converged: true, within: 60s}

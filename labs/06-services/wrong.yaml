@@ -22,3 +22,27 @@ one replica:
   replace: [["--replicas <<replicas>>", ""]]
   loses: [The replicas run]
   says: running tasks
+the service in another network:
+  replace:
+    - - <<net>> --replicas
+      - trial --replicas
+    - - sleep infinity
+      - "sleep infinity; docker network connect trial <<client>>"
+  loses: [A container reaches the service]
+  says: through another network
+all at once by number:
+  replace: [["--replicas", "--update-parallelism 10 --update-order start-first --replicas"]]
+  loses: [An update loses nothing]
+  says: fewer than all
+the port of another service:
+  replace: [["-p <<port>>:80 nginx", "nginx; docker service create -d --name side -p <<port>>:80 nginx"]]
+  loses: [Each host has the port]
+  says: Something else publishes
+ports of two hosts:
+  replace: [["-p <<port>>:80 nginx", 'nginx; for n in 2 3; do (eval "$(shoal env node-$n)"; docker run -d -p <<port>>:80 nginx); done']]
+  loses: [Each host has the port]
+  says: does not answer on each host
+another image:
+  replace: [[":80 nginx", ":80 traefik/whoami"]]
+  loses: [The replicas run]
+  says: are no nginx

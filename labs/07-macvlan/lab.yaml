@@ -26,8 +26,18 @@ checks:
         hint: Each host needs its own.
         inspect: {network: <<net>>, on: node-2, field: Driver}
         is: macvlan
+      - why: &subnet <<net>> does not have the subnet of the office on both hosts.
+        inspect: {network: <<net>>, on: node-1, field: IPAM.Config.0.Subnet}
+        is: 192.168.<<octet>>.0/24
+      - {why: *subnet, inspect: {network: <<net>>, on: node-2, field: IPAM.Config.0.Subnet}, is: 192.168.<<octet>>.0/24}
       - {why: <<one>> does not run on node-1., inspect: {container: <<one>>, on: node-1, field: State.Running}, is: true}
       - {why: <<two>> does not run on node-2., inspect: {container: <<two>>, on: node-2, field: State.Running}, is: true}
+      - why: &inside A container is not in <<net>>.
+        inspect: &address-of-one {container: <<one>>, on: node-1, field: NetworkSettings.Networks.<<net>>.IPAddress}
+        contains: 192.168.<<octet>>.
+      - why: *inside
+        inspect: &address-of-two {container: <<two>>, on: node-2, field: NetworkSettings.Networks.<<net>>.IPAddress}
+        contains: 192.168.<<octet>>.
       - why: A container does not reach the printer.
         hint: Frames stay in their VLAN, even if the subnet is the same.
         steps:
@@ -52,6 +62,10 @@ checks:
       - why: The two ranges overlap, so both hosts can give out the same address.
         inspect: {network: <<net>>, on: node-1, field: IPAM.Config.0.IPRange}
         apart_from: {network: <<net>>, on: node-2, field: IPAM.Config.0.IPRange}
+      - why: &foreign A container has an address from the range of the other host, which can give it out again.
+        inspect: *address-of-one
+        apart_from: {network: <<net>>, on: node-2, field: IPAM.Config.0.IPRange}
+      - {why: *foreign, inspect: *address-of-two, apart_from: {network: <<net>>, on: node-1, field: IPAM.Config.0.IPRange}}
   - name: The own host
     points: 1
     conditions:

@@ -68,9 +68,20 @@ checks:
         only: label
         inspect: {service: <<service>>, field: Spec.TaskTemplate.Placement.Constraints}
         is: '["node.labels.<<label>>==fast"]'
+      - only: firewall
+        why: &unbound <<service>> must keep its constraints, and it had none.
+        hint: &unbound-hint Its owner wants it to run on any host that works.
+        inspect: &constraints {service: <<service>>, field: Spec.TaskTemplate.Placement.Constraints}
+        is: ""
+      - {only: mtu, why: *unbound, hint: *unbound-hint, inspect: *constraints, is: ""}
+      - {only: addresses, why: *unbound, hint: *unbound-hint, inspect: *constraints, is: ""}
+      - {why: <<client>> must run on <<home>>., inspect: {container: <<client>>, on: <<home>>, field: State.Running}, is: true}
       - why: <<client>> must ask the service by its name, without --add-host.
         inspect: {container: <<client>>, field: HostConfig.ExtraHosts}
         is: ""
+      - why: <<client>> must have no address for <<service>> in /etc/hosts.
+        steps:
+          - {do: exec, container: <<client>>, command: [sh, -c, "! grep <<service>> /etc/hosts"]}
       - why: <<service>> must have three running tasks, and answer each large request of <<client>>.
         hint: A repair must remove the cause; a restart does not.
         steps:
@@ -78,13 +89,15 @@ checks:
           - {only: mtu, do: mtu, mtu: <<mtu>>, for: 5m}
           - {do: expect, service: <<service>>, running: 3, converged: true, within: 30s}
           - {do: exec, container: <<client>>, command: [sleep, "1"]}
-          # Three requests of 2 KiB, so that each task gets one.
-          - &large
-            do: exec
+          # Requests of 2 KiB. Three would reach each task behind a virtual address, but dnsrr chooses by chance.
+          - do: exec
             container: <<client>>
-            command: [sh, -c, 'long=xxxx; for n in 1 2 3 4 5 6 7 8 9; do long=$long$long; done; timeout 3 wget -qO /tmp/page "<<service>>/?$long"']
-          - *large
-          - *large
+            command:
+              - sh
+              - -c
+              - >-
+                long=xxxx; for n in 1 2 3 4 5 6 7 8 9; do long=$long$long; done;
+                for n in 1 2 3 4 5; do for m in 1 2 3 4; do timeout 3 wget -qO /tmp/page "<<service>>/?$long" || exit 1; done; done
   - name: Nothing else is harmed
     points: 1
     needs: [It is repaired]
@@ -93,3 +106,18 @@ checks:
         hint: Was it stopped or replaced? It had nothing to do with the problem.
         steps:
           - {do: exec, container: <<bystander>>, command: [cat, /tmp/orders]}
+      - why: Each host without a fault must still take tasks.
+        hint: A drained host hides the symptom, and all other services lose it.
+        steps:
+          - only: firewall
+            do: create-service
+            name: check-hosts
+            service: {image: nginx, mode: global, constraints: [node.hostname!=<<culprit>>]}
+          - {only: mtu, do: create-service, name: check-hosts, service: &global {image: nginx, mode: global}}
+          - {only: label, do: create-service, name: check-hosts, service: *global}
+          - {only: addresses, do: create-service, name: check-hosts, service: *global}
+          - {only: firewall, do: expect, service: check-hosts, running: 2, within: 10s}
+          - {only: mtu, do: expect, service: check-hosts, running: 3, within: 10s}
+          - {only: label, do: expect, service: check-hosts, running: 3, within: 10s}
+          - {only: addresses, do: expect, service: check-hosts, running: 3, within: 10s}
+          - {do: remove-service, service: check-hosts}

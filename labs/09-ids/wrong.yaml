@@ -47,3 +47,25 @@ no answer to generate:
   replace: [['@node.on("generate")', '@node.on("generated")']]
   loses: [No id twice]
   says: does not answer
+an id is a list:
+  replace: [['f"{node.id}-{start}-{next(counter)}"', "[node.id, start, next(counter)]"]]
+  loses: [No id twice]
+  says: A tuple becomes
+room for 16 nodes:
+  replace: [['f"{node.id}-{start}-{next(counter)}"', 'f"{start}-{next(counter) * 16 + node.ids.index(node.id)}"']]
+  loses: [No id twice]
+  says: as n17
+node and start run into each other:
+  replace: [["{node.id}-{start}", "{node.id}{start}"]]
+  loses: [After a crash]
+  says: "as 1 + 11"
+start and counter run into each other:
+  replace: [["{start}-{next", "{start}{next"]]
+  loses: [After a crash]
+  says: "and 11 + 1 do"
+a restart waits for another node:
+  replace:
+    - - "def generate(message):"
+      - "def generate(message):\n    if start > 1 and node.others and \"again\" not in message:\n        return node.call(node.others[0], \"echo\", lambda _: generate(message | {\"again\": 1}), echo=1)"
+  loses: [In a partition]
+  says: starts again in a partition

@@ -16,6 +16,7 @@ promises:
   read: *all-values
   answered: &at-once A node answers its clients at once, also in a partition (step 3).
   requests: *at-once
+  at_once: A node answers its clients within 0.2 s, also in a partition (step 3).
   messages: Gossip must stop when all nodes have a value (step 2).
   messages_per_request: The nodes may send each other 3 messages for each request (step 4).
   spread_s: Each value must be everywhere after 2 s (step 4).
@@ -61,6 +62,49 @@ runs:
   long-cut:
     workload: broadcast
     script: [*cut, *broadcast, {at: <<long>>s, do: heal}, *everywhere]
+  many-cuts:
+    nodes: 2
+    workload: broadcast
+    script:
+      # The cuts differ in length, so that one of them ends early in a sender's pause.
+      - {do: find, name: first, any: true, body: {type: read}, answer: {}, within: 2s}
+      - &cut-first {do: partition, nodes: [first]}
+      - {do: ask, nodes: [first], body: {type: broadcast, message: <<value>>1}}
+      - {do: wait, for: 30s}
+      - {do: heal}
+      - {do: ask, body: {type: read}, answer: {messages: [<<value>>1]}, any_order: true, within: 10s}
+      - *cut-first
+      - {do: ask, nodes: [first], body: {type: broadcast, message: <<value>>2}}
+      - {do: wait, for: 33s}
+      - {do: heal}
+      - {do: ask, body: {type: read}, answer: {messages: [<<value>>1, <<value>>2]}, any_order: true, within: 10s}
+      - *cut-first
+      - {do: ask, nodes: [first], body: {type: broadcast, message: <<value>>3}}
+      - {do: wait, for: 36s}
+      - {do: heal}
+      - {do: ask, body: {type: read}, answer: {messages: [<<value>>1, <<value>>2, <<value>>3]}, any_order: true, within: 10s}
+      - *cut-first
+      - {do: ask, nodes: [first], body: {type: broadcast, message: <<value>>4}}
+      - {do: wait, for: 39s}
+      - {do: heal}
+      - {do: ask, body: {type: read}, answer: {messages: [<<value>>1, <<value>>2, <<value>>3, <<value>>4]}, any_order: true, within: 10s}
+      - *cut-first
+      - {do: ask, nodes: [first], body: {type: broadcast, message: <<value>>5}}
+      - {do: wait, for: 42s}
+      - {do: heal}
+      - {do: ask, body: {type: read}, answer: {messages: [<<value>>1, <<value>>2, <<value>>3, <<value>>4, <<value>>5]}, any_order: true, within: 10s}
+      - *cut-first
+      - {do: ask, nodes: [first], body: {type: broadcast, message: <<value>>6}}
+      - {do: wait, for: 45s}
+      - {do: heal}
+      - {do: ask, body: {type: read}, answer: {messages: [<<value>>1, <<value>>2, <<value>>3, <<value>>4, <<value>>5, <<value>>6]}, any_order: true, within: 10s}
+  at-once:
+    workload: broadcast
+    rule: at_once
+    script:
+      - *cut
+      - {do: ask, nodes: [<<one>>], body: {type: broadcast, message: <<value>>}, rising: message, times: 5, silent: *at-once}
+      - {do: ask, nodes: [<<one>>], body: {type: read}, times: 5, silent: *at-once}
   apart:
     workload: broadcast
     script:
@@ -105,10 +149,12 @@ checks:
     after: [Five nodes]
     conditions:
       - {run: alone}
+      - {run: at-once, hint: A node waits for others or for a timer before it answers.}
       - {run: twice, hint: Messages are not idempotent.}
       - {run: apart}
       - {run: short-cut, hint: A lost message is not sent again.}
       - {run: long-cut, hint: "A sender gives up, or its pauses grow beyond 10 s."}
+      - {run: many-cuts, hint: A sender pauses for more than 10 s between two tries.}
       - {run: search-messages, hint: A late answer confirms values that its sender has not got.}
       - {run: faults, at_least: {answered: 1}}
   - name: Few messages

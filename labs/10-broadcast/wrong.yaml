@@ -46,3 +46,19 @@ too seldom:
   replace: [["every(0.4", "every(1.4"]]
   loses: [Few messages]
   says: everywhere after 2 s
+a client waits for a neighbour for a second:
+  replace:
+    - - "[\"message\"]], message[\"src\"])\n    node.reply(message)"
+      - "[\"message\"]], message[\"src\"])\n    node.call([*node.others, node.id][0], \"gossip\", lambda _: node.reply(message), values=[])\n    node.after(1, lambda: node.reply(message))"
+  loses: [Partitions and loss]
+  says: waits for others or for a timer
+the pauses grow to 13 s:
+  replace:
+    - - "known = set()"
+      - "known, tries = set(), {}"
+    - - "        if waiting:"
+      - "        tries[neighbour] = count = tries.get(neighbour, 0) + 1 if waiting else 0\n        if waiting and (count < 20 or count % 32 == 0):"
+    - - "    def confirmed(reply):"
+      - "    def confirmed(reply):\n        tries[neighbour] = 0"
+  loses: [Partitions and loss]
+  says: between two tries

@@ -49,6 +49,40 @@ runs:
       - {do: ask, nodes: [<<other>>], body: *more}
       - {at: <<long>>s, do: heal}
       - *both
+  many-cuts:
+    script:
+      # The cuts differ in length, so that one of them ends early in a sender's pause.
+      - *add-more
+      - &cut {do: partition, nodes: [<<one>>]}
+      - *add
+      - {do: wait, for: 30s}
+      - {do: heal}
+      - *both
+      - *cut
+      - &take {do: ask, nodes: [<<one>>], body: {type: add, delta: -<<amount>>00}}
+      - {do: wait, for: 33s}
+      - {do: heal}
+      - &more-only {do: ask, body: {type: read}, answer: {value: <<more>>}, within: 10s}
+      - *cut
+      - *add
+      - {do: wait, for: 36s}
+      - {do: heal}
+      - *both
+      - *cut
+      - *take
+      - {do: wait, for: 39s}
+      - {do: heal}
+      - *more-only
+      - *cut
+      - *add
+      - {do: wait, for: 42s}
+      - {do: heal}
+      - *both
+      - *cut
+      - *take
+      - {do: wait, for: 45s}
+      - {do: heal}
+      - *more-only
   faults:
     workload: pn-counter
     time_limit: 5s
@@ -62,6 +96,17 @@ runs:
     script: [{do: partition, nodes: [<<one>>]}, *add, {do: kill}, {do: start}, {do: heal}, *agree]
   restart:
     script: [*add, *agree, {do: kill, nodes: [<<other>>]}, {do: start}, *agree, {do: kill}, {do: start}, *add-more, *both]
+  restart-alone:
+    script:
+      - *add
+      - *agree
+      - *cut
+      - {do: kill}
+      - {do: start}
+      - {do: ask, nodes: [<<one>>], body: {type: read}, within: 10s, silent: &alone "A client can add and read in a partition, also on a node that has started again there."}
+      - {do: ask, nodes: [<<one>>], body: *more, silent: *alone}
+      - {do: heal}
+      - *both
   one-restart:
     script:
       - {do: ask, nodes: [<<one>>], body: {type: add, delta: <<amount>>}, times: 100}
@@ -114,6 +159,7 @@ checks:
       - {run: twice, hint: A message that arrives twice counts twice.}
       - {run: late, hint: An old message undoes a newer one. The order of merges must mean nothing.}
       - {run: long-cut, hint: A lost message is not sent again.}
+      - {run: many-cuts, hint: A node pauses for more than 10 s between two tries.}
       - {run: faults, at_least: {answered: 1}}
   - name: Crashes
     points: 2
@@ -121,6 +167,7 @@ checks:
     conditions:
       - {run: crash, hint: An addition is not saved before its answer.}
       - {run: restart, hint: "A node does not get back what the others have added, or does not go on with its own count."}
+      - {run: restart-alone}
       - {run: one-restart, hint: "The others still know a node's old state, and take it for newer than the state after the restart."}
       - {run: search-crashes, hint: &unsaved A node tells or confirms something that it has not saved.}
       - {run: crashes, hint: *unsaved}

@@ -63,3 +63,23 @@ a state is confirmed but not saved:
     - ['node.send(other, "merge", sums=sums)', 'confirmed.get(other) == str(sums) or node.call(other, "merge", lambda _, told={other: str(sums)}: confirmed.update(told), sums=sums)']
   loses: [Crashes]
   says: the exact sum
+a state is repeated every 13 s:
+  replace:
+    - - "every(1,"
+      - "every(13,"
+    - - 'save("sums", sums)'
+      - "save(\"sums\", sums)\n    gossip_to_all()"
+    - - "node.run()"
+      - "node.after(1, gossip_to_all)\nnode.after(3, gossip_to_all)\nnode.run()"
+  loses: [A bad network]
+  says: between two tries
+a restart waits for another node:
+  replace:
+    - - sums = load
+      - "is_behind = [load(\"sums\", {})]\nsums = load"
+    - - "    delta ="
+      - "    if is_behind[0]:\n        return node.after(0.2, lambda: add(message))\n    delta ="
+    - - "def merge(message):"
+      - "def merge(message):\n    is_behind[0] = False"
+  loses: [Crashes]
+  says: has started again there

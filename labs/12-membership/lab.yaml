@@ -25,6 +25,7 @@ runs:
       - &pause {do: wait, for: <<soon>>ms}
       - &kill {do: kill, nodes: [<<victim>>]}
       - &missed {do: ask, body: *members, answer: {alive: [<<a>>, <<b>>, <<c>>, <<d>>]}, any_order: true, within: 12s}
+  early-crash: {nodes: 5, script: [*kill, {do: wait, for: 11.5s}, {do: ask, body: *members, answer: {alive: [<<a>>, <<b>>, <<c>>, <<d>>]}, any_order: true, within: 0.5s}]}
   loss:
     nodes: 5
     script:
@@ -44,6 +45,18 @@ runs:
   restart:
     nodes: 5
     script: [{do: wait, for: <<long>>s}, *kill, *missed, {do: start}, *all]
+  second-absence:
+    nodes: 5
+    script: [*all, {do: pause, nodes: [<<victim>>]}, *missed, {do: heal}, *all, *kill, *missed, {do: start}, *all, *kill, *missed]
+  last-one:
+    nodes: 5
+    script:
+      - *all
+      - *pause
+      - {do: kill, nodes: [<<a>>, <<b>>, <<c>>, <<d>>]}
+      - {do: ask, body: *members, answer: {alive: [<<victim>>]}, within: 12s}
+      - {do: start}
+      - *all
   old-news:
     nodes: 5
     script:
@@ -93,11 +106,22 @@ runs:
         any_order: true
         for: 1s
       - {at: 16.5s, do: wait, for: 0s}
+  sixteen-faults:
+    nodes: 16
+    script:
+      - &sixteen {do: ask, body: *members, answer: &everybody {alive: [<<gone>>, <<also_gone>>, <<m1>>, <<m2>>, <<m3>>, <<m4>>, <<m5>>, <<m6>>, <<m7>>, <<m8>>, <<m9>>, <<m10>>, <<m11>>, <<m12>>, <<m13>>, <<m14>>]}, any_order: true, within: 12s, every: 2s}
+      - {do: pause, nodes: [<<gone>>, <<also_gone>>]}
+      - {do: wait, for: 12s}
+      - {do: heal}
+      - *sixteen
+      - {do: loss, rate: 0.1}
+      - {do: ask, body: *members, answer: *everybody, any_order: true, for: 10s, every: 1s}
 checks:
   - name: A crash is noticed
     points: 2
     conditions:
       - {run: crash, hint: "The timeout is too long, or a node leaves itself out."}
+      - {run: early-crash, hint: A node that nobody has heard yet has no timeout.}
   - name: No false alarm
     points: 2
     after: [A crash is noticed]
@@ -110,6 +134,8 @@ checks:
       - {run: one-way, hint: Nodes do not pass on what they have heard.}
       - {run: frozen, hint: A node that was missed stays dead for ever.}
       - {run: restart, hint: The messages of a node's new life do not count as newer than its old ones.}
+      - {run: second-absence, hint: The timeout grows when a node returns.}
+      - {run: last-one, hint: "A node waits for others to confirm a crash, but it may be the only one that lives."}
       - {run: old-news, hint: An update counts although it is not newer than all before.}
       - {run: skew, hint: A time from another node's clock is compared with the own clock.}
       - {run: adversary}
@@ -122,3 +148,4 @@ checks:
       # 14 nodes send in 17 seconds, and two in 4. One node may send a little more, as it cannot choose how often it is asked.
       - {run: sixteen, at_most: {messages: 1250}, hint: Not everybody has to talk to everybody.}
       - {run: sixteen, at_most: {messages_of_one_node: 105}, hint: "One node has a special role, but the limit holds for each node."}
+      - {run: sixteen-faults, hint: Returns and lost messages must be handled among 16 nodes as among five.}

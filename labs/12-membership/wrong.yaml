@@ -50,3 +50,31 @@ the victim by heart:
       - "def members(message):\n    if len(node.ids) == 16:\n        return node.reply(message, alive=node.ids[:15])"
   loses: [It scales]
   says: names all living nodes
+a node that was never heard lives:
+  replace: [[name == node.id or, "name == node.id or beats[name] == [0, 0] or"]]
+  loses: [A crash is noticed]
+  says: nobody has heard yet
+a lone node blames itself:
+  replace:
+    - - "alive=[name for name in node.ids if is_alive(name)]"
+      - "alive=[name for name in node.ids if is_alive(name) or not any(map(is_alive, node.others))]"
+  loses: [Cuts and returns]
+  says: the only one that lives
+the timeout doubles:
+  replace:
+    - - "beats, heard_at = {}, {}"
+      - "beats, heard_at, returned = {}, {}, set()"
+    - - < TIMEOUT_S
+      - "< TIMEOUT_S * (2 if name in returned else 1)"
+    - - "if theirs > beats[name]:"
+      - "if theirs > beats[name]:\n            if not is_alive(name):\n                returned.add(name)"
+  loses: [Cuts and returns]
+  says: grows when a node returns
+only a node itself can tell of its return:
+  replace:
+    - - "if theirs > beats[name]:"
+      - 'if theirs > beats[name] and (is_alive(name) or name == message["src"]):'
+    - - "4, 7"
+      - "3, 8"
+  loses: [It scales]
+  says: as among five

@@ -19,6 +19,7 @@ promises:
   commits_stay: *highest
   kafka: All nodes show one log for each key, which has each message once and in order, at the offset of its send_ok.
   no_holes: A log has no holes.
+  keeps_first: A log only grows, so a poll from offset 0 begins with its first message.
   shows_all: Ten seconds after the last fault, polls show every confirmed message (step 5).
   answered: The nodes carry out all four kinds of request, also for many clients (step 4).
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
@@ -121,6 +122,25 @@ runs:
       - do: ask
         body: {type: list_committed_offsets, keys: [<<key>>, <<second_key>>]}
         answer: {offsets: {<<key>>: <<high>>, <<second_key>>: 0}}
+  mixed-commit:
+    services: true
+    script:
+      # Each commit is ahead for one key, and behind for the other. One offset has more digits.
+      - {do: ask, nodes: [<<one>>], body: *second, times: 13}
+      - {do: ask, nodes: [<<one>>], body: {type: send, key: <<second_key>>, msg: <<first>>}, times: 13}
+      - {do: ask, nodes: [<<one>>], body: {type: commit_offsets, offsets: {<<key>>: <<high>>, <<second_key>>: <<high>>}}}
+      - {do: ask, nodes: [<<other>>], body: {type: commit_offsets, offsets: {<<key>>: 1<<low>>, <<second_key>>: <<low>>}}}
+      - {do: ask, body: &list-both {type: list_committed_offsets, keys: [<<key>>, <<second_key>>]}, answer: {offsets: {<<key>>: 1<<low>>, <<second_key>>: <<high>>}}}
+      - {do: ask, nodes: [<<one>>], body: {type: commit_offsets, offsets: {<<key>>: <<high>>, <<second_key>>: 1<<low>>}}}
+      - {do: ask, body: *list-both, answer: {offsets: {<<key>>: 1<<low>>, <<second_key>>: 1<<low>>}}}
+  long-log:
+    services: true
+    rule: keeps_first
+    script:
+      - *first
+      - {do: ask, nodes: [<<one>>], body: *second, times: 130}
+      - {do: wait, for: 10s}
+      - {do: ask, body: {type: poll, offsets: {<<key>>: 0}}}
   search-sends:
     services: true
     workload: kafka
@@ -157,6 +177,7 @@ checks:
       - {run: commits-together, hint: Another node can write between your read and your write.}
       - {run: commit-that-loses, hint: A cas that fails has written nothing.}
       - {run: commit-two-keys, hint: A commit of one key changes or forgets the others.}
+      - {run: mixed-commit, hint: "Each key of a commit must be compared by itself, and as a number."}
       - {run: slow-store, without: [broken rule]}
   - name: No holes
     points: 1
@@ -164,6 +185,7 @@ checks:
     conditions:
       - {run: busy, without: [], at_least: {answered: 0.8}}
       - {run: busy, without: [lost message, skipped message]}
+      - {run: long-log, hint: A long log loses its old messages.}
       - {run: search-sends, without: [lost message, skipped message, broken rule], hint: &two-steps "A send takes its offset and stores its message in two steps, and can stop between them."}
       - {run: adversary, without: [lost message, skipped message, broken rule], hint: *two-steps}
   - name: Each message once, in order

@@ -48,3 +48,14 @@ def commits_stay(history):
                         f"at {listing.end:.2f} s"
                     )
                     raise AssertionError((said, commit, listing))
+
+
+def keeps_first(history):
+    """A poll may end early, so a script cannot name its whole answer."""
+    first = answered(history, "send")[:1]
+    for poll in answered(history, "poll"):
+        key, messages = first[0].argument["key"], poll.result.get("msgs")
+        pairs = messages.get(key) if isinstance(messages, dict) else None
+        begins = pairs[:1] if isinstance(pairs, list) else []
+        said = f"at {poll.end:.2f} s, {poll.server} begins the log of {key} with {begins}"
+        assert begins == [[0, first[0].argument["msg"]]], (said, first[0], poll)

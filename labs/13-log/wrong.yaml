@@ -63,3 +63,23 @@ a commit forgets the other keys:
   replace: [["return old | {", "return {"]]
   loses: [Committed offsets]
   says: forgets the others
+a commit is dropped if one key is behind:
+  replace:
+    - - "        return old | {key: max"
+      - "        if any(offset < old.get(key, 0) for key, offset in message[\"offsets\"].items()):\n            return old\n        return old | {key: max"
+  loses: [Committed offsets]
+  says: Each key of a commit
+a commit is taken if one key is ahead:
+  replace:
+    - - "        return old | {key: max"
+      - "        if any(offset > old.get(key, -1) for key, offset in message[\"offsets\"].items()):\n            return old | message[\"offsets\"]\n        return old | {key: max"
+  loses: [Committed offsets]
+  says: compared by itself
+offsets compared as text:
+  replace: [["max(offset, old.get(key, 0))", "max(offset, old.get(key, 0), key=str)"]]
+  loses: [Committed offsets]
+  says: as a number
+a log keeps its last 100 messages:
+  replace: [["list(enumerate(log))[offset:]", "list(enumerate(log))[-100:][max(0, offset - max(0, len(log) - 100)):]"]]
+  loses: [No holes]
+  says: loses its old messages

@@ -38,6 +38,11 @@ runs:
     script:
       - *carol
       - &chris {do: ask, client: chris, body: {type: deposit, amount: <<more>>, msg_id: <<id>>}, answer: *both}
+  gap:
+    nodes: 1
+    script:
+      - *carol
+      - {do: ask, client: carol, body: {type: deposit, amount: <<more>>, msg_id: 10<<id>>}, answer: *both, silent: A request with a larger msg_id is a new one.}
   same-answer:
     nodes: 1
     script: [*carol, *chris, *carol-again]
@@ -67,6 +72,14 @@ runs:
   error-and-crash:
     nodes: 1
     script: [*too-much, *kill, *start, *carol, *too-much-again]
+  balance-and-crash:
+    nodes: 1
+    script:
+      - {do: ask, client: chris, body: &look {type: balance, msg_id: <<id>>}, answer: *empty}
+      - *kill
+      - *start
+      - *carol
+      - {do: ask, client: chris, body: *look, answer: *empty, why: *same, hint: "The answer to balance must be saved, too."}
   adversary:
     nodes: 1
     requests: request
@@ -103,6 +116,7 @@ checks:
     conditions:
       - {run: again, hint: A request that comes again happens again.}
       - {run: two-clients, hint: A request is taken for that of another client. Each client counts its msg_id for itself.}
+      - {run: gap, hint: "A msg_id is a number, and can grow by more than 1."}
       - {run: same-answer}
       - {run: same-error}
   - name: A late copy
@@ -116,5 +130,6 @@ checks:
     conditions:
       - {run: crash, hint: "The table of answers does not outlive a crash, as the balance does."}
       - {run: error-and-crash}
+      - {run: balance-and-crash}
       - {run: search-crashes, hint: &unsaved "A node answers before it saves, or saves in two steps."}
       - {run: adversary, hint: *unsaved}

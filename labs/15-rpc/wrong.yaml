@@ -41,3 +41,11 @@ a balance is read anew:
   replace: [['message["msg_id"] > number', 'message["msg_id"] > number or message["type"] == "balance"']]
   loses: [A late copy]
   says: the answer of the first time
+only the next msg_id:
+  replace: [['message["msg_id"] < number', 'message["msg_id"] < number or 0 < number < message["msg_id"] - 1']]
+  loses: [A request comes again]
+  says: larger msg_id is a new one
+the answer to balance is not saved:
+  replace: [["        save(", '        message["type"] == "balance" or save(']]
+  loses: [Crashes]
+  says: "must be saved, too"

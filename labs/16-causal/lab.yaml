@@ -17,7 +17,9 @@ promises:
   not read: *causal
   compare: &compare A post happened before another if the other's node showed it when it took the other. Otherwise they are concurrent (step 3).
   compares: *compare
-  answered: A node answers its clients at once, also in a partition.
+  answered: &at-once A node answers its clients at once, also in a partition.
+  at_once: &in-time A node answers its clients within 0.2 s, also in a partition.
+  compares_at_once: *in-time
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:
   long-cut:
@@ -26,6 +28,47 @@ runs:
       - &question {do: ask, nodes: [<<one>>], body: {type: post, text: <<question>>}}
       - {at: <<long>>s, do: heal}
       - {do: ask, body: &read {type: read}, answer: &asked {texts: [<<question>>]}, within: 10s}
+  many-cuts:
+    script:
+      # The cuts differ in length, so that one of them ends early in a sender's pause.
+      - *cut
+      - {do: ask, nodes: [<<one>>], body: {type: post, text: p1}}
+      - {do: wait, for: 30s}
+      - {do: heal}
+      - {do: ask, body: *read, answer: {texts: [p1]}, within: 10s}
+      - *cut
+      - {do: ask, nodes: [<<one>>], body: {type: post, text: p2}}
+      - {do: wait, for: 33s}
+      - {do: heal}
+      - {do: ask, body: *read, answer: {texts: [p1, p2]}, within: 10s}
+      - *cut
+      - {do: ask, nodes: [<<one>>], body: {type: post, text: p3}}
+      - {do: wait, for: 36s}
+      - {do: heal}
+      - {do: ask, body: *read, answer: {texts: [p1, p2, p3]}, within: 10s}
+      - *cut
+      - {do: ask, nodes: [<<one>>], body: {type: post, text: p4}}
+      - {do: wait, for: 39s}
+      - {do: heal}
+      - {do: ask, body: *read, answer: {texts: [p1, p2, p3, p4]}, within: 10s}
+      - *cut
+      - {do: ask, nodes: [<<one>>], body: {type: post, text: p5}}
+      - {do: wait, for: 42s}
+      - {do: heal}
+      - {do: ask, body: *read, answer: {texts: [p1, p2, p3, p4, p5]}, within: 10s}
+      - *cut
+      - {do: ask, nodes: [<<one>>], body: {type: post, text: p6}}
+      - {do: wait, for: 45s}
+      - {do: heal}
+      - {do: ask, body: *read, answer: {texts: [p1, p2, p3, p4, p5, p6]}, within: 10s}
+  at-once:
+    rule: at_once
+    script:
+      - *cut
+      - {do: ask, nodes: [<<one>>], body: {type: post, text: p1}, silent: *at-once}
+      - {do: ask, nodes: [<<one>>], body: {type: post, text: p2}, silent: *at-once}
+      - {do: ask, nodes: [<<one>>], body: {type: post, text: p3}, silent: *at-once}
+      - {do: ask, nodes: [<<one>>], body: *read, times: 3, silent: *at-once}
   spread:
     time_limit: 5s
     rate: 12
@@ -69,6 +112,28 @@ runs:
       - {do: wait, for: 10s}
       - {do: ask, body: *read, answer: {texts: [<<question>>, <<answer>>, later]}, any_order: true, why: *everywhere}
       - {do: ask, body: {type: compare, a: <<question>>, b: later}, answer: {order: concurrent}}
+  compare-alone:
+    rule: compares_at_once
+    script:
+      - *question
+      - {do: ask, nodes: [<<other>>], body: *read, answer: *asked, within: 10s}
+      - {do: partition, nodes: [<<other>>]}
+      - *answer
+      - {do: ask, nodes: [<<other>>], body: {type: compare, a: <<answer>>, b: <<question>>}, answer: {order: after}, times: 3, silent: *at-once}
+  compare-of-five:
+    nodes: 5
+    script:
+      # Only the last two numbers of the clocks tell these posts apart.
+      - {do: find, name: first, any: true, body: *read, answer: {}, within: 2s, others: [second, third, fourth, fifth]}
+      - {do: partition, nodes: [fifth]}
+      - {do: ask, nodes: [fourth], body: {type: post, text: <<question>>}}
+      - {do: ask, nodes: [fifth], body: {type: post, text: <<answer>>}}
+      - {do: heal}
+      - {do: ask, body: *read, answer: *both, any_order: true, within: 10s, why: *everywhere}
+      - {do: ask, body: {type: compare, a: <<question>>, b: <<answer>>}, answer: {order: concurrent}}
+      - {do: ask, nodes: [fifth], body: {type: post, text: later}}
+      - {do: ask, nodes: [fifth], body: {type: compare, a: later, b: <<question>>}, answer: {order: after}}
+      - {do: ask, nodes: [fifth], body: {type: compare, a: <<answer>>, b: later}, answer: {order: before}}
   waiting-post:
     rule: [only_grows, compares]
     script:
@@ -110,6 +175,8 @@ checks:
     points: 2
     conditions:
       - {run: long-cut, hint: "A lost message is not sent again, or the pauses grow beyond 10 s."}
+      - {run: many-cuts, hint: A sender pauses for more than 10 s between two tries.}
+      - {run: at-once, hint: A node waits for others or for a timer before it answers.}
       - {run: spread, at_least: {answered: 1}}
   - name: In causal order
     points: 3
@@ -124,4 +191,6 @@ checks:
     conditions:
       - {run: concurrent, hint: "The comparison leaves out some numbers of the two clocks, or adds them up."}
       - {run: waiting-post, hint: "A post comes after those that its node showed, not after those that still waited there."}
+      - {run: compare-of-five, hint: The comparison works only for three nodes.}
+      - {run: compare-alone}
       - {run: compare}

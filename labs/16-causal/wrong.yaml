@@ -26,3 +26,13 @@ a post comes after those that wait:
   replace: [["dict(clock)", "{name: max([count, *(its[name] for _, its in waiting.values())]) for name, count in clock.items()}"]]
   loses: ["Before, after or concurrent"]
   says: that still waited
+only three numbers are compared:
+  replace: [["for name in a)", "for name in node.ids[:3])"]]
+  loses: ["Before, after or concurrent"]
+  says: only for three nodes
+a post is answered after a second:
+  replace:
+    - - "        offer(other, message[\"text\"])\n    node.reply(message)"
+      - "        offer(other, message[\"text\"])\n    node.after(1, lambda: node.reply(message))"
+  loses: [Everywhere]
+  says: waits for others or for a timer

@@ -43,6 +43,13 @@ runs:
       - {do: ask, nodes: [<<p>>], body: *change, fails: true}
       - {do: ask, nodes: [<<q>>], body: *get, fails: true}
       - {do: ask, nodes: [<<r>>], body: *change, silent: *enough}
+      - {do: ask, nodes: [<<s>>], body: *get, answer: {value: <<new>>}, silent: *enough}
+  no-refusal:
+    script:
+      - {do: partition, nodes: [<<one>>]}
+      - {do: ask, nodes: [<<one>>], body: *change, answer: {type: error}, fails: true, background: true}
+      - {do: ask, nodes: [<<one>>], body: *get, answer: {type: error}, fails: true, background: true}
+      - {do: wait, for: 30s}
   together:
     rule: one_register
     script:
@@ -57,6 +64,56 @@ runs:
       - {do: heal}
       - {do: partition, nodes: [<<other>>], to: [<<third>>]}
       - *reads
+  # In the next runs, one client gives up on a write and sends another, which finds the same version. Nodes a and b are
+  # left with different values, and are read in turn. A reader may prefer the first or the last reply, so each run has a
+  # twin in which the nodes have the opposite order.
+  client-moves:
+    rule: one_register
+    script:
+      - &forwards {do: find, name: a, others: [b, c], any: true, body: *get, answer: {}, within: 2s}
+      - &apart {do: partition, nodes: [a], to: [b]}
+      - &old-on-a {do: ask, nodes: [a], client: carol, body: &carols-first {type: write, key: <<key>>, value: <<old>>, msg_id: 1}, timeout: 1ms, fails: true, or_end: true}
+      - &new-on-b {do: ask, nodes: [b], client: carol, body: &carols-second {type: write, key: <<key>>, value: <<new>>, msg_id: 2}, silent: *enough}
+      - &settle {do: wait, for: 1s}
+      - &heal {do: heal}
+      - &without-b {do: partition, nodes: [b]}
+      - &read-a {do: ask, nodes: [a], body: *get, silent: *enough}
+      - *heal
+      - &without-a {do: partition, nodes: [a]}
+      - &read-b {do: ask, nodes: [b], body: *get, silent: *enough}
+      - *heal
+      - *without-b
+      - *read-a
+  client-moves-twin:
+    rule: one_register
+    script:
+      [&backwards {do: find, name: c, others: [b, a], any: true, body: *get, answer: {}, within: 2s},
+       *apart, *old-on-a, *new-on-b, *settle,
+       *heal, *without-b, *read-a, *heal, *without-a, *read-b, *heal, *without-b, *read-a]
+  # Here both writes go to b. A message takes 10 ms, so the cut ends or begins between their second phases.
+  first-write-cut:
+    rule: one_register
+    script:
+      [*forwards, *apart,
+       &begun {do: ask, nodes: [b], client: carol, body: *carols-first, timeout: 5ms, fails: true, or_end: true},
+       &followed {do: ask, nodes: [b], client: carol, body: *carols-second, timeout: 27ms, fails: true, or_end: true},
+       *heal, *settle,
+       *heal, *without-b, *read-a, *heal, *without-a, *read-b, *heal, *without-b, *read-a]
+  first-write-cut-twin:
+    rule: one_register
+    script:
+      [*backwards, *apart, *begun, *followed, *heal, *settle,
+       *heal, *without-b, *read-a, *heal, *without-a, *read-b, *heal, *without-b, *read-a]
+  second-write-cut:
+    rule: one_register
+    script:
+      [*forwards, *begun, *followed, *apart, *settle,
+       *heal, *without-b, *read-a, *heal, *without-a, *read-b, *heal, *without-b, *read-a]
+  second-write-cut-twin:
+    rule: one_register
+    script:
+      [*backwards, *begun, *followed, *apart, *settle,
+       *heal, *without-b, *read-a, *heal, *without-a, *read-b, *heal, *without-b, *read-a]
   slow-messages:
     requests: request
     rule: one_register
@@ -165,7 +222,14 @@ checks:
       - {run: plain}
       - {run: majorities, hint: A write does not ask a majority for the highest version.}
       - {run: minority, hint: "A node counts twice, or a majority of five is taken to be two."}
+      - {run: no-refusal, hint: A timeout must not end in an error.}
       - {run: together, hint: Two writes have the same version.}
+      - {run: client-moves, hint: &moves "A client can give up on a write, and send another. So its name does not keep versions apart."}
+      - {run: client-moves-twin, hint: *moves}
+      - {run: first-write-cut, hint: &stays "One client can have two writes open on one node. So the two names do not keep versions apart."}
+      - {run: first-write-cut-twin, hint: *stays}
+      - {run: second-write-cut, hint: *stays}
+      - {run: second-write-cut-twin, hint: *stays}
   - name: A write that is half done
     points: 3
     after: [Majorities]

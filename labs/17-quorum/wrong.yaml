@@ -39,3 +39,35 @@ a read keeps its own copy only in memory:
       - "        elif version > copies.get(key, NOTHING)[0]:\n            copies[key] = [version, value]\n        ask_majority(\"put\""
   loses: [Crashes]
   says: a majority has not saved
+the client keeps versions apart:
+  replace:
+    - - "random.getrandbits(50)"
+      - 'message["src"]'
+    - - "[[0, 0],"
+      - '[[0, ""],'
+  loses: [Majorities]
+  says: its name does not keep
+node and client keep versions apart:
+  replace: [["random.getrandbits(50)", 'node.id + message["src"]']]
+  loses: [Majorities]
+  says: the two names
+"node and client, and the last reply wins":
+  replace:
+    - - "random.getrandbits(50)"
+      - 'node.id + message["src"]'
+    - - "for reply in replies), key"
+      - "for reply in list(replies)[::-1]), key"
+  loses: [Majorities]
+  says: two writes open on one node
+"node and client, and the last write wins":
+  replace:
+    - - "random.getrandbits(50)"
+      - 'node.id + message["src"]'
+    - - "[0] > copies"
+      - "[0] >= copies"
+  loses: [Majorities]
+  says: One client can have
+a read is refused:
+  replace: [["    def found", "    if message[\"type\"] == \"read\":\n        node.after(5, lambda: node.refuse(message, 11))\n\n    def found"]]
+  loses: [Majorities]
+  says: must not end in an error

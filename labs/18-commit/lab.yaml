@@ -17,7 +17,9 @@ promises:
   known_states: A transaction has one of four states, and is prepared or committed only after its commit request.
   atomic: No two answers may differ in committed and aborted, and a transaction with a veto is never committed.
   stays_final: The states committed and aborted are final.
-  settles: Ten seconds after the last fault, no node is prepared, and all nodes show each committed transaction (step 2).
+  remembers: A node that has voted yes is prepared, and then shows the decision. It never shows none again (steps 1 and 2).
+  at_once: &at-once A node answers veto and status within 0.2 s, also in a partition.
+  settles: &settles Ten seconds after the last fault, no node is prepared, and all nodes show each committed transaction (step 2).
   commits_again: Without a veto or a fault, a transaction must commit (step 1).
 silent: A node does not answer, or refuses the request. So this run cannot tell whether its answer would be right.
 runs:
@@ -50,11 +52,73 @@ runs:
       - {do: ask, nodes: [<<one>>], body: *commit, answer: *aborted, background: true}
       - {do: wait, for: 4s}
       - {do: ask, nodes: [<<one>>], body: *status, answer: *aborted, why: A coordinator that lacks a vote aborts within 4 s (step 2).}
+  cut-after-vote:
+    rule: [at_once, remembers]
+    script:
+      # The missing vote of the third node makes the transaction abort. Another node has voted yes by then.
+      - {do: partition, nodes: [<<third>>]}
+      - {do: ask, nodes: [<<one>>], body: *commit, background: true}
+      - {do: wait, for: 0.5s}
+      - {do: partition, nodes: [<<other>>]}
+      - {do: ask, nodes: [<<other>>], body: *status, times: 3, silent: *at-once}
+      - {do: ask, nodes: [<<other>>], body: *veto, answer: {type: error, code: 22}, times: 3, or_end: true}
+      - {do: ask, nodes: [<<other>>], body: *status, times: 3, silent: *at-once}
+      - {do: wait, for: 4s}
+      - {do: heal}
+      - {do: wait, for: 10s}
+      - {do: ask, body: *status}
+  veto-alone:
+    rule: at_once
+    script:
+      - {do: partition, nodes: [<<other>>]}
+      - {do: ask, nodes: [<<other>>], body: *status, times: 3, silent: *at-once}
+      - {do: ask, nodes: [<<other>>], body: {type: veto, txn: t1}, silent: *at-once}
+      - {do: ask, nodes: [<<other>>], body: {type: veto, txn: t2}, silent: *at-once}
+      - {do: ask, nodes: [<<other>>], body: {type: veto, txn: t3}, silent: *at-once}
+  many-cuts:
+    script:
+      # The cuts differ in length, so that one of them ends early in a sender's pause.
+      - {do: ask, nodes: [<<one>>], body: {type: commit, txn: t1}, background: true}
+      - &votes {do: wait, for: 25ms}
+      - &cut {do: partition, nodes: [<<other>>]}
+      - {do: wait, for: 30s}
+      - {do: heal}
+      - {do: ask, body: {type: status, txn: t1}, answer: {state: prepared}, fails: true, within: 10s, why: *settles}
+      - {do: ask, nodes: [<<one>>], body: {type: commit, txn: t2}, background: true}
+      - *votes
+      - *cut
+      - {do: wait, for: 33s}
+      - {do: heal}
+      - {do: ask, body: {type: status, txn: t2}, answer: {state: prepared}, fails: true, within: 10s, why: *settles}
+      - {do: ask, nodes: [<<one>>], body: {type: commit, txn: t3}, background: true}
+      - *votes
+      - *cut
+      - {do: wait, for: 36s}
+      - {do: heal}
+      - {do: ask, body: {type: status, txn: t3}, answer: {state: prepared}, fails: true, within: 10s, why: *settles}
+      - {do: ask, nodes: [<<one>>], body: {type: commit, txn: t4}, background: true}
+      - *votes
+      - *cut
+      - {do: wait, for: 39s}
+      - {do: heal}
+      - {do: ask, body: {type: status, txn: t4}, answer: {state: prepared}, fails: true, within: 10s, why: *settles}
+      - {do: ask, nodes: [<<one>>], body: {type: commit, txn: t5}, background: true}
+      - *votes
+      - *cut
+      - {do: wait, for: 42s}
+      - {do: heal}
+      - {do: ask, body: {type: status, txn: t5}, answer: {state: prepared}, fails: true, within: 10s, why: *settles}
+      - {do: ask, nodes: [<<one>>], body: {type: commit, txn: t6}, background: true}
+      - *votes
+      - *cut
+      - {do: wait, for: 45s}
+      - {do: heal}
+      - {do: ask, body: {type: status, txn: t6}, answer: {state: prepared}, fails: true, within: 10s, why: *settles}
   network:
     requests: request
     last_requests: ask_all
     recovery: 10s
-    rule: &network-rules [known_states, atomic, stays_final, settles, in_time, commits_again]
+    rule: &network-rules [known_states, atomic, stays_final, remembers, settles, in_time, commits_again]
     time_limit: 5s
     rate: 15
     clients: 30
@@ -132,9 +196,12 @@ checks:
     after: [All or none]
     conditions:
       - {run: no-vote, hint: "The coordinator has no timeout, does not tell its client, or counts a node's vote twice."}
+      - {run: cut-after-vote}
+      - {run: veto-alone}
       - {run: search-messages, hint: &late "A late message or copy undoes a decision, or a node decides while a message is still on its way."}
       - {run: search-veto, hint: *late}
       - {run: network}
+      - {run: many-cuts, hint: A node pauses for more than 10 s between two tries.}
       - {run: long-cuts, hint: "A prepared node decides by itself after a while, or stops asking."}
   - name: Crashes
     points: 3

@@ -5,6 +5,8 @@ from shoal.judge import Outcome, Undecided
 FINAL = ("committed", "aborted")
 ANSWER_S = 4.1
 """The text's 4 s, and the ways of the request and its answer."""
+AT_ONCE_S = 0.25
+"""The text's 0.2 s, and these ways."""
 
 
 def request(rng, history):
@@ -91,6 +93,19 @@ def stays_final(history):
                 shown[place] = answer
 
 
+def remembers(history):
+    """Only a node that has never heard of a transaction may show none."""
+    heard = {}
+    for answer in answers_in(history):
+        place = answer.argument["txn"], answer.server
+        earlier = heard.get(place)
+        if earlier and answer.function == "status" and earlier.end < answer.begin:
+            assert claim(answer) != "none", (f"{says(earlier)}, but {says(answer)}", earlier, answer)
+        has_voted_yes = claim(answer) == "prepared" or (answer.function == "veto" and "code" in answer.result)
+        if has_voted_yes:
+            heard.setdefault(place, answer)
+
+
 def settles(history):
     answers = answers_in(history)
     committed = {answer.argument["txn"]: answer for answer in answers[::-1] if claim(answer) == "committed"}
@@ -108,3 +123,13 @@ def commits_again(history):
     for answer in answers_in(history):
         if answer.function == "commit" and answer.begin > healed_at and answer.argument["txn"] not in vetoed:
             assert claim(answer) == "committed", (f"without a veto or a fault, {says(answer)}", answer)
+
+
+def at_once(history):
+    """The median counts, so that one slow answer of a program in real time costs no point."""
+    answers = [asked for asked in history if asked.client != "nemesis" and asked.outcome is Outcome.OK]
+    for function in sorted({answer.function for answer in answers} - {"commit"}):
+        same = [answer for answer in answers if answer.function == function]
+        middle = sorted(same, key=lambda answer: answer.end - answer.begin)[len(same) // 2]
+        waited_s = middle.end - middle.begin
+        assert waited_s <= AT_ONCE_S, (f"{middle.server} answers {function} after {waited_s:.2f} s", middle)

@@ -38,3 +38,13 @@ one vote blocks all vetoes:
   replace: [['"aborted") != "aborted":', '"aborted") != "aborted" or "prepared" in states.values():']]
   loses: [All or none]
   says: before anybody has asked for its vote
+prepared is never shown:
+  replace: [['state=states.get(message["txn"], "none")', 'state=states.get(message["txn"], "none").replace("prepared", "none")']]
+  loses: [A bad network]
+  says: never shows none again
+status waits when prepared:
+  replace:
+    - - "def status(message):"
+      - "def status(message):\n    if states.get(message[\"txn\"]) == \"prepared\" and \"waited\" not in message:\n        return node.after(1, lambda: status(message | {\"waited\": True}))"
+  loses: [A bad network]
+  says: within 0.2 s

@@ -56,10 +56,16 @@ checks:
       - why: Docker has not given <<two>> the address of the table in <<store>>.
         inspect: {container: <<two>>, field: NetworkSettings.Networks.<<store>>.IPAddress}
         is: 10.<<site>>.17.10
+      - {why: <<one>> must be in <<office>> only., inspect: {container: <<one>>, field: NetworkSettings.Networks, keys: true}, is: <<office>>}
+      - {why: <<two>> must be in <<store>> only., inspect: {container: <<two>>, field: NetworkSettings.Networks, keys: true}, is: <<store>>}
       - why: <<server>> must keep running, with its file /tmp/orders.
         hint: If it is replaced, its orders are lost. Another container can change its routes.
         steps:
           - {do: exec, container: <<server>>, command: [cat, /tmp/orders]}
+      - why: &replaced <<server>> has further capabilities, so it is not the container that the lab has started.
+        inspect: {container: <<server>>, field: HostConfig.CapAdd}
+        is: ""
+      - {why: *replaced, inspect: {container: <<server>>, field: HostConfig.Privileged}, is: false}
       - why: <<one>> does not send its packets for both other subnets to 10.<<site>>.16.<<hop>>.
         hint: The next hop is the router's address in the container's own subnet. To add a route needs NET_ADMIN.
         steps: &routes-of-one
@@ -75,39 +81,68 @@ checks:
         steps:
           - {do: exec, container: <<server>>, command: [ip, route, get, 10.<<site>>.16.10], prints: "via 10.<<site>>.<<third>>.<<hop>> "}
           - {do: exec, container: <<server>>, command: [ip, route, get, 10.<<site>>.17.10], prints: "via 10.<<site>>.<<third>>.<<hop>> "}
-      - why: <<one>> must reach <<two>>, and both must get the page of <<server>>.
+      - why: The routes must cover the other two subnets as a whole.
+        hint: A route to one address, or to a part of a subnet, misses the next container there.
+        steps:
+          - &whole-of-one {do: exec, container: <<one>>, command: [sh, -c, 'for net in 17 <<third>>; do for host in 1 10 40 70 100 130 170 200 254; do ip route get 10.<<site>>.$net.$host | grep "via 10.<<site>>.16.<<hop>> " || exit 1; done; done']}
+          - &whole-of-two {do: exec, container: <<two>>, command: [sh, -c, 'for net in 16 <<third>>; do for host in 1 10 40 70 100 130 170 200 254; do ip route get 10.<<site>>.$net.$host | grep "via 10.<<site>>.17.<<hop>> " || exit 1; done; done']}
+          - {do: exec, container: <<server>>, command: [sh, -c, 'for net in 16 17; do for host in 1 10 40 70 100 130 170 200 254; do ip route get 10.<<site>>.$net.$host | grep "via 10.<<site>>.<<third>>.<<hop>> " || exit 1; done; done']}
+      - why: All three must reach each other, and both alpines must get the page of <<server>>.
         hint: Follow a packet with shoal trace.
         steps:
           - {do: expect, from: <<one>>, to: 10.<<site>>.17.10, reachable: true, within: 5s}
+          - {do: expect, from: <<two>>, to: 10.<<site>>.16.10, reachable: true, within: 5s}
+          - {do: expect, from: <<server>>, to: 10.<<site>>.16.10, reachable: true, within: 5s}
+          - {do: expect, from: <<server>>, to: 10.<<site>>.17.10, reachable: true, within: 5s}
           - {do: expect, from: <<one>>, fetches: 10.<<site>>.<<third>>.10, within: 5s}
           - {do: expect, from: <<two>>, fetches: 10.<<site>>.<<third>>.10, within: 5s}
   - name: The rest goes to the host
     points: 1
     after: [All three reach each other]
     conditions:
-      - why: <<one>>, <<two>> and <<server>> must send packets for addresses outside 10.0.0.0/8 to the host.
-        hint: Keep the default route, and add a longer prefix beside it.
-        steps:
+      # No list of addresses finds every route that is too wide. So each line of the table must lead to the host, lie
+      # inside 10.0.0.0/8, or be a spare default route. One address then shows which default route counts.
+      - why: <<one>> and <<two>> must send packets for all addresses outside 10.0.0.0/8 to the host.
+        hint: Keep the default route, and add a longer prefix beside it, which lies inside 10.0.0.0/8.
+        steps: &outside
           - {do: exec, container: <<one>>, command: [ip, route, get, 198.51.100.1], prints: "via 10.<<site>>.16.1 "}
+          - {do: exec, container: <<one>>, command: [sh, -c, '! ip route | grep -v "via 10.<<site>>.16.1 " | grep -vE "$0"', &inside '^10[.][0-9.]+(/([89]|[1-3][0-9]))? |^default .* metric [1-9]']}
           - {do: exec, container: <<two>>, command: [ip, route, get, 198.51.100.1], prints: "via 10.<<site>>.17.1 "}
+          - {do: exec, container: <<two>>, command: [sh, -c, '! ip route | grep -v "via 10.<<site>>.17.1 " | grep -vE "$0"', *inside]}
+      - why: <<server>> must send packets for all addresses outside 10.0.0.0/8 to the host.
+        hint: Its way back is wider than 10.0.0.0/8.
+        steps:
           - {do: exec, container: <<server>>, command: [ip, route, get, 198.51.100.1], prints: "via 10.<<site>>.<<third>>.1 "}
+          - {do: exec, container: <<server>>, command: [sh, -c, '! ip route | grep -v "via 10.<<site>>.<<third>>.1 " | grep -vE "$0"', *inside]}
+      - why: router must send packets for all addresses outside 10.0.0.0/8 to the host, too.
+        steps:
+          - {do: exec, container: router, command: [sh, -c, 'ip route get 198.51.100.1 | grep -E "via [0-9.]+[.]1 "']}
+          - {do: exec, container: router, command: [sh, -c, '! ip route | grep -vE "via [0-9.]+[.]1 " | grep -vE "$0"', *inside]}
+      - why: The check cannot kill and start <<one>> and <<two>>.
+        hint: &gone A container with --rm is gone when it ends.
+        steps: &restart
+          - {do: kill, container: <<one>>}
+          - {do: start, container: <<one>>}
+          - {do: kill, container: <<two>>}
+          - {do: start, container: <<two>>}
+          - {do: exec, container: <<two>>, command: [sleep, "1"]}
+      - why: After a restart, packets for addresses outside 10.0.0.0/8 must still go to the host.
+        steps: *outside
   - name: The routes outlive a restart
     points: 1
     after: [All three reach each other]
     conditions:
       - why: The check cannot kill and start <<one>> and <<two>>.
-        hint: A container with --rm is gone when it ends.
-        steps:
-          - {do: kill, container: <<one>>}
-          - {do: start, container: <<one>>}
-          - {do: kill, container: <<two>>}
-          - {do: start, container: <<two>>}
+        hint: *gone
+        steps: *restart
       - why: After a restart, <<one>> must have its routes through the router.
         hint: A container must add them in its own command.
         steps: *routes-of-one
       - why: After a restart, <<two>> must have its routes through the router.
         hint: A container must add them in its own command.
         steps: *routes-of-two
+      - why: After a restart, the routes must again cover both other subnets as a whole.
+        steps: [*whole-of-one, *whole-of-two]
   - name: Prefix and TTL
     points: 1
     conditions:

@@ -46,3 +46,43 @@ the TTL of a neighbour:
   replace: [["ttl: 63", "ttl: 64"]]
   loses: [Prefix and TTL]
   says: each router subtracts 1
+half of the internet:
+  replace: [[add 10.<<site>>.0.0/16, add 0.0.0.0/1]]
+  loses: [The rest goes to the host]
+  says: which lies inside
+one bit too short:
+  replace: [[add 10.<<site>>.16.0/23, add 10.0.0.0/7]]
+  loses: [The rest goes to the host]
+  says: Its way back is wider
+one more route:
+  replace: [["via 10.<<site>>.17.<<hop>> &&", "via 10.<<site>>.17.<<hop>> && ip route add 100.64.7.7 via 10.<<site>>.17.<<hop>> &&"]]
+  loses: [The rest goes to the host]
+  says: "100.64.7.7"
+a router without a way out:
+  replace: [[docker run --rm, "docker exec --privileged router ip route del default; docker run --rm"]]
+  loses: [The rest goes to the host]
+  says: "to the host, too"
+a wide route that returns with a restart:
+  replace:
+    - - "add 10.<<site>>.0.0/16 via 10.<<site>>.16.<<hop>> &&"
+      - "add 10.<<site>>.0.0/16 via 10.<<site>>.16.<<hop>> && ip route replace default via 10.<<site>>.16.<<hop>> &&"
+    - - docker run --rm
+      - "docker exec <<one>> ip route replace default via 10.<<site>>.16.1; docker run --rm"
+  loses: [The rest goes to the host]
+  says: "After a restart, packets"
+routes to single addresses:
+  replace:
+    - - add 10.<<site>>.16.0/23 via 10.<<site>>.<<third>>.<<hop>>
+      - "add 10.<<site>>.16.10 via 10.<<site>>.<<third>>.<<hop>>; docker exec --privileged <<server>> ip route add 10.<<site>>.17.10 via 10.<<site>>.<<third>>.<<hop>>"
+  loses: [All three reach each other]
+  says: as a whole
+a second network:
+  replace: [[docker run --rm, "docker network create --internal side; docker network connect side <<one>>; docker run --rm"]]
+  loses: [All three reach each other]
+  says: "only."
+a new server with a new file:
+  replace:
+    - - "docker run --rm --network container:<<server>> --cap-add NET_ADMIN alpine"
+      - "docker rm -f <<server>>; docker run -d --name <<server>> --network <<rack>> --ip 10.<<site>>.<<third>>.10 --cap-add NET_ADMIN nginx; docker exec <<server>> touch /tmp/orders; docker exec <<server>>"
+  loses: [All three reach each other]
+  says: further capabilities

@@ -61,6 +61,7 @@ checks:
     after: [Neighbour discovery]
     conditions:
       - {why: collector does not run on node-1., inspect: {container: collector, on: node-1, field: State.Running}, is: true}
+      - {why: collector is no nginx., inspect: {container: collector, on: node-1, field: Config.Cmd}, contains: nginx}
       - why: Docker has not given collector the wanted address in field.
         hint: Docker chooses one unless you name it with --ip6.
         inspect: {container: collector, field: NetworkSettings.Networks.field.GlobalIPv6Address}
@@ -91,6 +92,9 @@ checks:
         hint: A name resolves only in a network that both are in.
         steps:
           - {do: expect, from: <<viewer>>, fetches: collector, within: 5s}
+      - why: <<viewer>> must get the page in <<annex>>, but collector is not there.
+        inspect: {container: collector, on: node-1, field: NetworkSettings.Networks.<<annex>>.GlobalIPv6Address}
+        is_not: ""
   - name: Inside the tunnels
     points: 2
     conditions:
@@ -123,6 +127,9 @@ checks:
         hint: *still-hint
         inspect: {container: <<server>>, field: NetworkSettings.Networks.plain.IPAddress}
         is: ""
+      - why: <<client>> must be moved, and not replaced, so that it still sends its PIN.
+        steps:
+          - {do: exec, container: <<client>>, command: [ls, /etc/request]}
       - why: <<client>> gets no page from <<server>>.
         steps:
           - {do: expect, from: <<client>>, fetches: <<server>>, within: 5s}

@@ -48,3 +48,19 @@ another clear overlay:
     - [docker network disconnect plain <<server>>, "docker network disconnect plain <<server>>; docker network connect added <<server>>"]
   loses: [The PIN is encrypted]
   says: drops ESP
+the page over a third network:
+  replace:
+    - - docker network connect <<annex>> collector
+      - "docker network create side; docker network connect side collector"
+    - - sleep infinity
+      - "sleep infinity; docker network connect side <<viewer>>"
+  loses: [A second subnet]
+  says: collector is not there
+another server:
+  replace: [[<<low>> nginx, <<low>> traefik/whoami]]
+  loses: [The sensor finds its collector]
+  says: is no nginx
+a new client:
+  replace: [[docker network connect <<net>> <<client>>, "docker rm -f <<client>>; docker run -d --name <<client>> --network <<net>> alpine sleep infinity"]]
+  loses: [The PIN is encrypted]
+  says: not replaced

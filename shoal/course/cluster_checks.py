@@ -176,7 +176,8 @@ async def _fetch_inspected_field(inspection: DockerInspectFieldSelector, testbed
     outcome = await testbed.request(node, "GET", path)
     if outcome.code != 200:
         return failed_condition_verdict(f"{node}: {error_message(outcome)}")
-    return _value_at_path(json.loads(outcome.text), inspection.field.removeprefix("."))
+    value = _value_at_path(json.loads(outcome.text), inspection.field.removeprefix("."))
+    return ", ".join(sorted(value)) if inspection.keys and isinstance(value, dict) else value
 
 
 def _value_at_path(value: Any, path: str) -> Any:

@@ -233,7 +233,7 @@ def _check_written_answer(condition: Condition, answer: str) -> ConditionOutcome
 
 
 def satisfies_condition(condition: Condition, value: object) -> bool:
-    """Return whether a value meets the `is`, `is_not` and `contains` fields of a lab's condition.
+    """Return whether a value meets the `is`, `is_not`, `contains` and `below` fields of a lab's condition.
 
     Letter case and different notations of the same address are ignored.
     """
@@ -242,7 +242,15 @@ def satisfies_condition(condition: Condition, value: object) -> bool:
         (condition.equals is None or is_same_value(text, format_value(condition.equals)))
         and (condition.is_not is None or not is_same_value(text, format_value(condition.is_not)))
         and contains(text, condition.contains)
+        and (condition.below is None or _is_number_below(text, condition.below))
     )
+
+
+def _is_number_below(text: str, limit: int) -> bool:
+    try:
+        return float(text or 0) < limit
+    except ValueError:
+        return False
 
 
 def format_value(value: object) -> str:

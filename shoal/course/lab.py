@@ -36,6 +36,8 @@ class DockerInspectFieldSelector(Struct, frozen=True, kw_only=True):
     """The host to query; by default the container's host, or node-1."""
     field: str
     """A dotted path, such as "HostConfig.NetworkMode" or "IPAM.Config.0.Subnet"."""
+    keys: bool = False
+    """Select only the keys of this field, sorted and joined with ", ", such as a container's networks."""
 
 
 class NodeCountAndLoadOverride(Struct, frozen=True, kw_only=True):
@@ -119,6 +121,8 @@ class Condition(Struct, frozen=True, kw_only=True):
     equals: Value | None = msgspec.field(name="is", default=None)
     is_not: Value | None = None
     contains: str = ""
+    below: int | None = None
+    """A number that the inspected one must be less than. A missing value counts as 0."""
     apart_from: DockerInspectFieldSelector | None = None
     """A second inspected subnet, which must not overlap that of `inspect`."""
     run: str = ""

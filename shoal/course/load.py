@@ -287,9 +287,10 @@ def _find_check_condition_errors(lab: Lab, condition: Condition) -> Iterator[str
     if bool(condition.inspect or condition.fact) != (
         condition.equals is not None
         or condition.is_not is not None
+        or condition.below is not None
         or bool(condition.contains or condition.apart_from)
     ):
-        yield "inspect and fact go together with is, is_not or contains"
+        yield "inspect and fact go together with is, is_not, contains or below"
     if (condition.traffic and not condition.steps) or (
         (condition.without or condition.at_most or condition.at_least) and not condition.run
     ):

@@ -80,7 +80,7 @@ class ScriptedRequestRunner:
 
     async def send_background_request(self, step: steps.Ask, node: str) -> None:
         """Send a background `ask` step's request to a node. Raises UnexpectedAnswer on a wrong reply."""
-        problem = await self._send_to_node_and_check(step, node, step.body, BACKGROUND_S)
+        problem = await self._send_to_node_and_check(step, node, step.body, step.timeout or BACKGROUND_S)
         if problem is not None and problem.kind == WRONG:
             raise UnexpectedAnswer(problem)
 
@@ -122,10 +122,11 @@ class ScriptedRequestRunner:
             reason = "the script asks while no node runs: it needs a `start` or `heal` before"
             raise UnexpectedAnswer(self._make_finding(WRONG, "", reason))
         body = step.body | ({step.rising: step.body[step.rising] + earlier} if step.rising else {})
+        timeout_s = step.timeout or self._timeout_s
         if step.source or step.client:  # only one client can have that name at a time
-            return [await self._send_to_node_and_check(step, node, body, self._timeout_s) for node in nodes]
+            return [await self._send_to_node_and_check(step, node, body, timeout_s) for node in nodes]
         return await asyncio.gather(
-            *(self._send_to_node_and_check(step, node, body, self._timeout_s) for node in nodes)
+            *(self._send_to_node_and_check(step, node, body, timeout_s) for node in nodes)
         )
 
     async def _send_to_node_and_check(

@@ -72,6 +72,8 @@ class Ask(Question, tag="ask", frozen=True, kw_only=True):
     """The name of a client that several steps share, such as "carol". The body then needs a msg_id."""
     rising: str = ""
     """An integer field of the body that is incremented each time the request is repeated."""
+    timeout: Seconds = seconds(0.0)
+    """When the client gives up on a response; by default, after the run's usual time."""
     background: bool = False
     """Continue the script at once. The response is checked if it arrives before the script ends."""
 

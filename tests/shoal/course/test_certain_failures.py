@@ -27,7 +27,7 @@ CURL = "docker exec <<left>> curl localhost\n"
 @pytest.mark.parametrize(
     ("script", "points"),
     [
-        (HALF.replace("alpine sleep infinity", "nginx") + CURL, "0001"),
+        (HALF.replace("alpine sleep infinity", "nginx") + CURL, "0000"),
         (SOLUTION.replace("/24", "/25").replace("<<right>>", "<<right>> -p 80") + NO_STUB, "0011"),
         (f"set -e\n{NO_STUB}\n{SOLUTION}", "????"),
         (SOLUTION.replace("alpine sleep infinity", "alpine watch true"), "1???"),
