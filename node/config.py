@@ -190,6 +190,8 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """Containers reach the internet, and images are pulled from there. Never in a simulated world."""
     host_ports: Annotated[tuple[int, ...], MachineEffect.OPENS_ACCESS] = ()
     """Ports at localhost of the real machine that containers reach as host.docker.internal."""
+    container_environment: tuple[str, ...] = ()
+    """Variables as NAME=value that each container and build step gets, unless it sets them itself."""
     registry_mirror: Annotated[str, MachineEffect.OPENS_ACCESS] = ""
     """The URL of a registry to pull from in place of Docker Hub."""
     insecure_registries: Annotated[tuple[str, ...], MachineEffect.OPENS_ACCESS] = ()

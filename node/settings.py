@@ -189,6 +189,10 @@ EXPECTED: Mapping[str, SettingConstraint] = {
     "host_ports": SettingConstraint(
         "a list of ports such as [5000]", lambda ports: all(0 < port < 65536 for port in ports)
     ),
+    "container_environment": SettingConstraint(
+        'a list such as ["PIP_INDEX_URL=https://mirror.example.edu/simple"]',
+        lambda variables: all(variable.find("=") > 0 for variable in variables),
+    ),
     "registry_mirror": SettingConstraint(
         "a URL such as https://mirror.example.edu",
         lambda url: not url or url.startswith(("http://", "https://")),

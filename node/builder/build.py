@@ -17,7 +17,7 @@ from msgspec import structs
 
 from ..errors import InvalidParameter, NotFound
 from ..images.content import ANONYMOUS, CachedBuildStep, Folder, RegistryCredentials
-from ..images.transfers import ImageTransferManager
+from ..images.transfers import ImageNotFoundOffline, ImageTransferManager
 from ..model.container import ContainerSpec
 from ..model.image import (
     HIGH_IDS,
@@ -34,9 +34,10 @@ from ..model.image import (
 from ..model.reference import parse_image_reference
 from ..runtime import catalogue
 from . import settings
+from .account import BuildAccount
 from .context import BuildContext
 from .copying import prepare_copy
-from .dockerfile import Instruction, InstructionError, check_flags_supported, parse
+from .dockerfile import UnsupportedInstruction, Instruction, InstructionError, check_flags_supported, parse
 from .running import RunInstructionExecutor
 from .stages import (
     add_position_to_errors,
@@ -80,7 +81,9 @@ class DockerfileBuild:
         runner: RunInstructionExecutor,
         transfers: ImageTransferManager,
         now: Callable[[], datetime],
+        account: BuildAccount,
     ) -> None:
+        self._account = account
         self._options, self._context, self._runner = options, context.folder, runner
         self._transfers, self._now = transfers, now
         self._files = runner.lease.build_files
@@ -202,7 +205,9 @@ class DockerfileBuild:
                         instruction, step.arg_and_env_variables, self._options.arguments, self._outer
                     )
                 else:
+                    self._account.running = instruction
                     image = await self._run_step(step)
+                    self._account.running = None
         self._built[number] = image
         return image
 
@@ -239,8 +244,12 @@ class DockerfileBuild:
         if key not in self._found:
             try:
                 self._found[key] = await self._fetch_image(*key)
+            except ImageNotFoundOffline as error:
+                raise UnsupportedInstruction(str(error), name) from None
             except (InvalidParameter, NotFound) as error:
                 raise InstructionError(str(error), name) from None
+            if self._found[key].id in catalogue.built_in_image_records():
+                self._account.built_in_bases.append(name)
         return self._found[key]
 
     async def _fetch_image(self, term: str, platform: str) -> ImageRecord:

@@ -16,7 +16,7 @@ from ..errors import Conflict, Failed, InvalidParameter, NotFound, Unavailable
 from ..images.content import ImageContentStore, ReportProgress
 from ..images.images import Images, NameCheck
 from ..images.transfers import ImageTransferManager
-from ..interfaces import Clock
+from ..interfaces import Clock, Telemetry
 from ..model.access import RealMachinePermissions
 from ..model.container import ContainerSpec
 from ..model.image import (
@@ -30,6 +30,7 @@ from ..model.image import (
     unmapped_file_owner_warning,
 )
 from ..model.reference import parse_image_reference
+from .account import BuildAccount
 from .build import PROXIES, BuildOptions, DockerfileBuild
 from .context import BuildContext, open_context
 from .running import RunInstructionExecutor
@@ -61,6 +62,7 @@ class ImageBuilder:
     limit: RealMachinePermissions | None = None
     """The access limit for the containers of RUN steps, if the caller is itself a container."""
     check_names: NameCheck | None = None
+    telemetry: Telemetry | None = None
 
     def _now(self) -> datetime:
         return datetime.fromtimestamp(self.clock.wall(), UTC)
@@ -69,6 +71,24 @@ class ImageBuilder:
         self, archive: AsyncIterator[bytes], options: BuildOptions, report_progress: ReportProgress
     ) -> str:
         """Run `docker build` with the tar stream ``archive`` as the build context; return the image's id."""
+        account = BuildAccount()
+        try:
+            return await self._build(archive, options, report_progress, account)
+        except BaseException as error:
+            account.record_failure(error)
+            raise
+        finally:
+            if self.telemetry is not None:
+                bases, tags = " ".join(account.built_in_bases), " ".join(options.tags)
+                self.telemetry.emit("build.ended", outcome=account.outcome, tags=tags, built_in_bases=bases)
+
+    async def _build(
+        self,
+        archive: AsyncIterator[bytes],
+        options: BuildOptions,
+        report_progress: ReportProgress,
+        account: BuildAccount,
+    ) -> str:
         native = Platform("linux", self.content.architecture)
         if options.platform and not native.runs_on_platform(options.platform):
             raise InvalidParameter(
@@ -83,7 +103,7 @@ class ImageBuilder:
                 self.containers, self.programs, self.content, lease, template, report_progress
             )
             try:
-                image = await DockerfileBuild(options, context, runner, self.transfers, self._now).run()
+                image = await DockerfileBuild(options, context, runner, self.transfers, self._now, account).run()
             finally:  # a failed build leaves layers too
                 await lease.replace_older_versions(_series_of(options, context))
             await self.images.add(image, options.tags, "create", self.check_names)

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from ..errors import NotFound
 from ..images.content import FilesToCopyIntoImage, Permissions
 from ..model.image import ImageBaseAndLayers
-from .dockerfile import Instruction, InstructionError
+from .dockerfile import UnsupportedInstruction, Instruction, InstructionError
 from .settings import absolute_path
 from .step import BuildStepInputs, PreparedBuildStep, parse_file_mode
 from .words import expand_variables_and_quotes
@@ -71,7 +71,7 @@ async def _collect_source_files(step: BuildStepInputs, word: str, destination: s
             )
     path = step.value_of(word)
     if _GIT.fullmatch(path):
-        raise InstructionError("a Git repository as a source is not supported: use RUN git clone", word)
+        raise UnsupportedInstruction("a Git repository as a source is not supported: use RUN git clone", word)
     if url := _URL.fullmatch(path):
         if not adds:
             raise InstructionError("expected a path: only ADD takes a URL", word)

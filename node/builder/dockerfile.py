@@ -37,6 +37,9 @@ _ARITHMETIC = re.compile(r"\(\((?:[^()]|\([^()]*\))*+\)\)")
 class DockerfileError(InvalidParameter):
     """An error at a position of a Dockerfile. ``reason`` is the message without the position."""
 
+    is_limitation = False
+    """Whether the Dockerfile may be right, and needs BuildKit or a registry that this host lacks."""
+
     def __init__(self, line: int, column: int, reason: str) -> None:
         super().__init__(f"Dockerfile line {line}, column {column}: {reason}")
         self.reason = reason
@@ -44,6 +47,8 @@ class DockerfileError(InvalidParameter):
 
 class UnsupportedSyntax(DockerfileError):
     """Raised for a `# syntax` directive that names a frontend which only BuildKit can run."""
+
+    is_limitation = True
 
 
 class InstructionError(InvalidParameter):
@@ -55,6 +60,10 @@ class InstructionError(InvalidParameter):
     def __init__(self, reason: str, near: str = "") -> None:
         super().__init__(reason)
         self.near = near
+
+
+class UnsupportedInstruction(InstructionError):
+    """Raised for an instruction that may be right, and needs BuildKit or a registry that this host lacks."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,14 +112,19 @@ class Instruction:
 
     def add_position_to_error(self, error: InstructionError) -> DockerfileError:
         """Convert an error in this instruction to a DockerfileError that gives the line and column."""
-        if error.near:
-            for pattern in (rf"(?<!\w){re.escape(error.near)}", re.escape(error.near)):
+        positioned = DockerfileError(*self._position_of(error.near), str(error))
+        positioned.is_limitation = isinstance(error, UnsupportedInstruction)
+        return positioned
+
+    def _position_of(self, text: str) -> tuple[int, int]:
+        """Return the line and column of ``text``, or else those of the instruction."""
+        if text:
+            for pattern in (rf"(?<!\w){re.escape(text)}", re.escape(text)):
                 for number, line in self.lines:
                     if match := re.search(pattern, line):
-                        return DockerfileError(number, match.start() + 1, str(error))
+                        return number, match.start() + 1
         number, line = self.lines[0]
-        indentation = len(line) - len(line.lstrip())
-        return DockerfileError(number, indentation + 1, str(error))
+        return number, len(line) - len(line.lstrip()) + 1
 
 
 def parse(text: str) -> list[Instruction]:
@@ -206,7 +220,7 @@ def check_flags_supported(instruction: Instruction) -> None:
     verb = instruction.verb
     for name, _ in instruction.flags:
         if name in FLAGS_NOT_OFFERED.get(verb, ()):
-            raise InstructionError(
+            raise UnsupportedInstruction(
                 f"{verb} --{name} is not supported: expected {_describe_supported_flags(verb)}", f"--{name}"
             )
 

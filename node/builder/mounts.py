@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Mapping, Sequence
 
-from .dockerfile import Instruction, InstructionError, parse_boolean_option
+from .dockerfile import UnsupportedInstruction, Instruction, InstructionError, parse_boolean_option
 from .settings import Expand
 
 MOUNT_OPTIONS = {
@@ -21,7 +21,7 @@ _SHARINGS = ("shared", "private", "locked")
 _SPELLINGS = {"dst": "target", "destination": "target", "src": "source", "readwrite": "rw", "readonly": "ro"}
 
 
-class UnsupportedMount(InstructionError):
+class UnsupportedMount(UnsupportedInstruction):
     """Raised for a type or option of `RUN --mount` that only BuildKit supports.
 
     The error is ignored in stages that the build skips.

@@ -57,6 +57,7 @@ class ContainerSupervisor:
     _rng: random.Random
     _tasks: TaskScope
     _telemetry: Telemetry
+    _default_environment: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         self._exit_records = ContainerExitRecorder(
@@ -124,7 +125,7 @@ class ContainerSupervisor:
         program = ProgramSpec(
             container=container,
             image=catalogue.image_of_container(container),
-            environment=(*running.environment, *container.spec.environment),
+            environment=(*self._default_environment, *running.environment, *container.spec.environment),
             hostname=running.hostname,
             etc_files=running.files,
             private_files=instance.private_files,

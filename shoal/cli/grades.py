@@ -67,7 +67,7 @@ def print_grade(grade: Grade, *, as_json: bool) -> None:
         for line in mark.student_feedback(shoal_executable()).splitlines():
             parts = (
                 [line]
-                if line.startswith("Look:")
+                if line.startswith(("Look:", " "))  # a command, or a line of a log
                 else textwrap.wrap(line, width - len(INDENT), break_on_hyphens=False)
             )
             click.echo(textwrap.indent("\n".join(parts), INDENT))

@@ -14,6 +14,7 @@ import click
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.grades import convert_lab_errors, print_grade
+from shoal.cli.image_replays import replay_check_of_image
 from shoal.cli.output import json_option, name_option, print_json, print_next_step
 from shoal.cli.parameter_types import TIME
 from shoal.cli.terminal import set_status_line
@@ -39,13 +40,22 @@ seed_option = click.option(
 @click.argument("run", required=False)
 @seed_option
 @click.option("--in-containers", is_flag=True, help="Run each node in a container of a live cluster.")
+@click.option(
+    "--build-kernel",
+    is_flag=True,
+    help="Build the guest kernel if answer.sh needs a second run with real programs. That takes 15 to 20 CPU "
+    "minutes on a slow machine, once.",
+)
 @name_option
 @json_option
-def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str, as_json: bool) -> int:
+def run_answer(
+    run: str | None, seed: int | None, in_containers: bool, name: str, as_json: bool, build_kernel: bool = False
+) -> int:
     """Run your answer, and show what it prints.
 
-    answer.sh runs in a new cluster, and is graded as your teacher will grade it. If your answer is a program,
-    RUN selects which of the lab's runs to play. The default is the first run.
+    answer.sh runs in a new cluster, and is graded as your teacher will grade it. So is a Dockerfile, with
+    the output of its build and of the lab's tests. If your answer is a program, RUN selects which of the
+    lab's runs to play. The default is the first run.
     """
 
     from shoal.course.grading import grade
@@ -58,7 +68,10 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
 
     with convert_lab_errors():
         place = lab_folder_to_run()
-        if place.parsed_lab.cluster is None:
+        kind = place.parsed_lab.answer_kind
+        if kind == "program":
+            if build_kernel:
+                raise click.UsageError("a program runs without the guest kernel: leave out --build-kernel")
             with _prepare_run(place, run, seed, name if in_containers else "") as chosen:
                 result = chosen.play(chosen.settings, chosen.seed, MaelstromRunCallbacks(show))
             if as_json:
@@ -68,13 +81,14 @@ def run_answer(run: str | None, seed: int | None, in_containers: bool, name: str
             return result.verdict.exit_code
         if run or seed is not None or in_containers:
             raise click.UsageError("RUN, --seed and --in-containers are for labs with a program")
-        click.echo("Running answer.sh in a new cluster ...", err=True)
-        answer_grade = grade(place.create_grading_job(), partial(show, ""))
+        action = "Building your image" if kind == "image" else "Running answer.sh"
+        click.echo(f"{action} in a new cluster ...", err=True)
+        answer_grade = grade(place.create_grading_job(builds_kernel=build_kernel), partial(show, ""))
     print_grade(answer_grade, as_json=as_json)
-    click.echo(
-        "Hand in this folder." if answer_grade.passed else "Only the commands in answer.sh count here.",
-        err=True,
-    )
+    if answer_grade.passed:
+        click.echo("Hand in this folder.", err=True)
+    elif kind == "commands":
+        click.echo("Only the commands in answer.sh count here.", err=True)
     return answer_grade.verdict.exit_code
 
 
@@ -122,6 +136,8 @@ def replay(
 ) -> None:
     """Play a run of your program again, shrink it if it fails, and draw what led to the failure.
 
+    If your answer is a Dockerfile, RUN is the number of a check, and only --seed and --try apply.
+
     \b
     shoal lab replay partition --seed 412
     shoal lab replay partition --until 3.5s
@@ -134,7 +150,12 @@ def replay(
     given = {f"--{name.replace('_', '-')}": str(value) for name, value in sizes.items() if value is not None}
     notes = []
     with convert_lab_errors("playing"):
-        if (place := lab_folder_to_run()).parsed_lab.cluster is not None:
+        if (place := lab_folder_to_run()).parsed_lab.submission:
+            if given or until is not None or shrink is not None:
+                raise click.UsageError("this lab is answered with a Dockerfile: give only --seed and --try")
+            replay_check_of_image(place, run, seed, number, as_json=as_json)
+            return
+        if place.parsed_lab.cluster is not None:
             raise click.UsageError(
                 f'this lab has no program: "{suggested_command("trace --help")}" shows how to follow packets'
             )
@@ -208,6 +229,8 @@ def lab_folder_to_run() -> StudentLabFolder:
     from shoal.advice.borrowed_packages import describe_borrowed_packages
 
     place = current_lab_folder()
+    if place.parsed_lab.submission:
+        return place
     remedy = "the grader installs no packages, so ask your teacher before you rely on that"
     if warning := describe_borrowed_packages((), [place.folder], remedy):
         click.echo(f"Warning: {warning}", err=True)

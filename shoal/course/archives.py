@@ -92,7 +92,8 @@ class SubmissionFileListing:
     UnreadableSubmission, OSError.
     """
 
-    def __init__(self, paths: Mapping[str, Path], opened: ExitStack) -> None:
+    def __init__(self, paths: Mapping[str, Path], opened: ExitStack, *, keeps_hidden: bool = False) -> None:
+        self._is_ignored = is_ignored_in_build if keeps_hidden else is_ignored
         self.entries: list[SubmittedFile] = []
         self.problems: list[str] = []
         """Why archives could not be unpacked."""
@@ -105,7 +106,7 @@ class SubmissionFileListing:
         self._budget = _ArchiveReadBudget()
         self._listed = self._archives = self._nested_bytes = 0
         for upload, (name, path) in enumerate(paths.items()):
-            found = _entries_on_disk(name, path)
+            found = _entries_on_disk(name, path, self._is_ignored)
             self._add_entries(
                 (replace(entry, path=self._sanitize_path(entry.path), upload=upload) for entry in found), 0
             )
@@ -116,7 +117,7 @@ class SubmissionFileListing:
             self._listed += 1
             if self._listed > ENTRIES_MAX:
                 raise UnreadableSubmission(f"the submission has more than {ENTRIES_MAX} files")
-            if not any(map(is_ignored, entry.path.parts)):
+            if not any(map(self._is_ignored, entry.path.parts)):
                 entries.append(entry)
         environments = {entry.path.parent for entry in entries if entry.path.name == "pyvenv.cfg"}
         environments -= {entry.path.parent for entry in entries if entry.path.name == "student.yaml"}
@@ -225,6 +226,11 @@ def is_ignored(name: str) -> bool:
     return (name.startswith(".") and not _DOCKER_FILE.fullmatch(name)) or name in IGNORED
 
 
+def is_ignored_in_build(name: str) -> bool:
+    """Return whether a build's context lacks this file or folder. A Dockerfile may copy other hidden files."""
+    return name in (*IGNORED, ".git", ".venv", ".DS_Store") or name.startswith("._")
+
+
 def archive_suffix(name: str) -> str:
     """Return the archive extension of a file name, such as ".tar.gz", or "" if it has none.
 
@@ -251,15 +257,15 @@ def _parse_path(name: str) -> PurePosixPath:
     return path
 
 
-def _entries_on_disk(name: str, path: Path) -> Iterator[SubmittedFile]:
+def _entries_on_disk(name: str, path: Path, is_skipped: Callable[[str], bool]) -> Iterator[SubmittedFile]:
     status = path.lstat()
     if not stat.S_ISDIR(status.st_mode):
         opener = partial(io.FileIO, path) if stat.S_ISREG(status.st_mode) else None
         yield SubmittedFile(_parse_path(name or path.name), status.st_size, opener)
         return
     for inside in sorted(path.iterdir()):
-        if not is_ignored(inside.name):
-            yield from _entries_on_disk(os.path.join(name, inside.name), inside)
+        if not is_skipped(inside.name):
+            yield from _entries_on_disk(os.path.join(name, inside.name), inside, is_skipped)
 
 
 def _entries_in_zip(archive: zipfile.ZipFile) -> Iterator[SubmittedFile]:

@@ -36,10 +36,10 @@ def write_autograder(file: LabFile, options: Sequence[str], path: Path) -> None:
     ``options`` are the command-line options that the autograder passes to `shoal grade`.
     """
     lock = next((candidate for candidate in LOCKS if candidate.is_file()), LOCKS[0])
+    lab = file.parse_with_seed(0)
+    answer = "real" if lab.needs_real_programs else lab.answer_kind
     texts = {
-        "setup.sh": SETUP.read_text().replace(
-            "=ANSWER", "=commands" if file.parse_with_seed(0).cluster else "=program"
-        ),
+        "setup.sh": SETUP.read_text().replace("=ANSWER", f"={answer}"),
         "run_autograder": RUN.format(
             words=shlex.join(["grade", f"lab/{file.name}", "..", "--out", "grades", *options])
         ),
@@ -51,11 +51,13 @@ def write_autograder(file: LabFile, options: Sequence[str], path: Path) -> None:
         texts[f"lab/{file.name}/{RULES}"] = file.rules
     if file.table_path:
         texts[os.path.normpath(f"lab/{file.name}/{file.table_path}")] = file.table
+    contents = {f"lab/{file.name}/{name}": content for name, content in file.files}
+    contents |= {name: text.encode() for name, text in texts.items()}
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as archive:
-        for name, text in texts.items():
+        for name, content in contents.items():
             member = zipfile.ZipInfo(name)
             member.external_attr = 0o100755 << 16
-            archive.writestr(member, text)
+            archive.writestr(member, content, zipfile.ZIP_DEFLATED)
         for starter in sorted(STARTERS.glob("*/*.*")):
             archive.write(starter, starter.relative_to(SHOAL.parent))
         for above, folders, names in os.walk(SHOAL, followlinks=True):

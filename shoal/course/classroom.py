@@ -23,6 +23,7 @@ from shoal.course.earlier_work import migrate_old_submission
 from shoal.course.exports import Submission
 from shoal.course.grade import Grade
 from shoal.course.grading import TIME_LIMIT_S, GradingJob
+from shoal.course.guest.boot import fetch_supplies
 from shoal.course.isolation import grade_in_subprocess
 from shoal.course.lab import LabError
 from shoal.course.load import LabFile
@@ -110,6 +111,7 @@ class ClassGrader:
                 stored_formats.GRADE.check_json_version(file.read_bytes(), file)
             except stored_formats.UnknownFormat as error:
                 raise LabError(str(error)) from None
+        fetch_supplies(self.file)  # a missing image ends the command before any grade is written
         self.out.mkdir(mode=0o700, parents=True, exist_ok=True)
         threads = ThreadPoolExecutor(len(processors))
         try:
@@ -134,7 +136,8 @@ class ClassGrader:
         name, notes = begun.get("student", student), []
         members = submission.members
         if "student" not in begun:
-            if len(members) != 1 and not refusal:
+            lab = self.file.parse_with_seed(0)
+            if len(members) != 1 and not refusal and (lab.vary or not lab.submission):
                 notes.append(f'No {STUDENT} tells the name. It is graded with the values for "{student}".')
         elif members and not (self.any_name or any(is_same_name(name, member) for member in members)):
             notes.append(
@@ -156,6 +159,8 @@ class ClassGrader:
             self.trusts,
             self.time_limit_s,
             confirms_failures=True,
+            omitted=work.omitted if self.file.parse_with_seed(0).submission else (),
+            supplies=fetch_supplies(self.file).digest,
         )
         return job, refusal
 

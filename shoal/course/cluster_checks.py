@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import json
 from collections.abc import Callable
 from ipaddress import ip_network
@@ -13,6 +14,8 @@ from msgspec.structs import asdict, replace
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster.simulated.recording import InitialState
 from shoal.course.certain_failures import CertainFailures
+from shoal.course.dead_containers import describe_deaths, find_deaths
+from shoal.course.tries import DrawnCondition
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict, format_value, satisfies_condition
 from shoal.course.lab import Condition, DockerInspectFieldSelector, Lab
 from shoal.course.packet_looks import command_to_look_at
@@ -22,14 +25,15 @@ from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.observers.expectations import FailedProbe
 from shoal.scenario.observers.invariant_runner import INTERVAL_S
-from shoal.scenario.play.sequence import execute_steps_and_judge
+from shoal.scenario.play.sequence import execute_steps_and_judge, set_up_and_execute_steps
 from shoal.scenario.schema.model import Scenario, fault_duration_of
 from shoal.scenario.schema.topology import node_settings_of
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.worlds.testbed import Testbed
+from shoal.scenario.worlds.testbed import StepFailed, Testbed
 from shoal.simulator.stub_gaps import REMEDY
 
 VALUE_CHARACTERS_MAX = 200
+NOT_STARTED = "The containers of the lab must start with your image."
 STACK_LABEL = "com.docker.stack.namespace"
 
 
@@ -47,18 +51,31 @@ def initial_cluster_state(lab: Lab, seed: int) -> InitialState:
 
 
 async def check_condition_on_cluster(
-    condition: Condition, testbed: Testbed, certain: CertainFailures | None = None
+    condition: Condition,
+    testbed: Testbed,
+    certain: CertainFailures | None = None,
+    *,
+    set_up: Scenario | None = None,
 ) -> ConditionOutcome:
     """Evaluate one condition of a lab's check on the student's cluster, then heal any injected faults.
 
     The outcome is undecided if one of Shoal's own nodes crashed, which is not the student's fault. It is also
     undecided if the condition fails after a command was used that the simulator does not support. A condition
     that holds despite such a command passes. ``certain`` is None for a cluster that was set up by hand.
+
+    ``set_up`` is started first. Its containers run the student's image, so its failure fails the condition.
     """
     probes: list[FailedProbe] = []
-    verdict = await _evaluate_condition(
-        await _with_stack_service_names(condition, testbed), testbed, probes.append
-    )
+    try:
+        if set_up is not None:
+            await set_up_and_execute_steps(set_up, testbed)
+    except StepFailed as error:
+        verdict, why = failed_condition_verdict(str(error)), NOT_STARTED
+    else:
+        named = await _with_stack_service_names(condition, testbed)
+        verdict, why = await _evaluate_condition(named, testbed, probes.append), ""
+    if verdict.findings:
+        verdict = await _with_dead_containers(verdict, testbed, names_all=set_up is not None)
     crashes = testbed.collect_new_node_crashes()
     bugs = (finding.sentence for finding in (*verdict.findings, *crashes.findings) if finding.kind == "crash")
     gaps = tuple(testbed.limitation_messages()) if testbed.world == "simulated" else ()
@@ -69,7 +86,19 @@ async def check_condition_on_cluster(
     else:
         remedy = f' "{suggested_command("lab run")}" decides this with real programs, where they can run.'
         outcome = outcome_given_gaps(gaps, condition, verdict, remedy)
-    return outcome._replace(look=command_to_look_at(probes[0], condition)) if probes else outcome
+    return outcome._replace(why=why, look=command_to_look_at(probes[0], condition) if probes else "")
+
+
+async def _with_dead_containers(verdict: Verdict, testbed: Testbed, *, names_all: bool) -> Verdict:
+    """Add the containers that have died to a verdict's first finding.
+
+    A script also runs containers that are meant to end, so the exit code 0 counts only with ``names_all``.
+    """
+    output = await testbed.read_container_output(others=True)
+    deaths = [death for death in find_deaths(output) if names_all or death.exit.is_error]
+    first, *others = verdict.findings
+    sentence = "\n".join([first.sentence, *describe_deaths(deaths)])
+    return dataclasses.replace(verdict, findings=(dataclasses.replace(first, sentence=sentence), *others))
 
 
 def describe_missing_image(image: str) -> str:
@@ -128,9 +157,9 @@ async def _evaluate_condition(
     steps = tuple(
         replace(step, id=step.id or f"check-{number}") for number, step in enumerate(condition.steps)
     )
-    verdict = await execute_steps_and_judge(
-        Scenario(title="", timeline=steps, traffic=condition.traffic), testbed, on_failed_probe
-    )
+    scenario = Scenario(title="", timeline=steps, traffic=condition.traffic, lasts=condition.lasts)
+    seed = condition.seed if isinstance(condition, DrawnCondition) else 0
+    verdict = await execute_steps_and_judge(scenario, testbed, on_failed_probe, seed)
     if faults := tuple(step.id for step in steps if fault_duration_of(step)):
         await testbed.end_faults(faults)
     return verdict

@@ -29,9 +29,15 @@ from shoal.course.grade import (
 from shoal.course.lab import Condition, Lab, LabError
 from shoal.course.load import FILE, LabFile
 from shoal.course.program_checks import StudentProgramChecker
-from shoal.course.script.guest_boot import prepare_boot
+from shoal.course.guest.boot import prepare_boot
+from shoal.course.guest.messages import LAB_FOLDER
+from shoal.course.image.grader import ImageGrader
+from shoal.course.lab_files import with_lab_folder
+from shoal.course.tries import with_tries
+from shoal.guest.kernel.build import kernel_cache_entry
+from shoal.guest.kernel.source import KernelSource
 from shoal.course.script.guest_cluster import GuestLabCluster
-from shoal.course.script.guest_messages import RunScript, ScriptEnded
+from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.script.simulated import AnswerScriptRunner
 from shoal.course.student_program import jail_limits, prepare_program_invocation
 from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, parse_key_value_lines
@@ -51,6 +57,10 @@ from shoal.versions.code_digest import code_digest
 TIME_LIMIT_S = 60.0
 REAL_TIME = "This program runs in real time. So another run can give another grade."
 LOST_POINTS = "the answer has lost points in the simulation"
+OFFER = (
+    "To do that here, add --build-kernel. It builds a guest kernel, once, in 15 to 20 CPU minutes "
+    "on a slow machine."
+)
 NOT_BUILT = "Your program cannot be built."
 
 
@@ -71,6 +81,12 @@ class GradingJob:
     """The timeout of answer.sh, in real seconds."""
     confirms_failures: bool = False
     """Whether real programs must confirm each point that answer.sh loses. A stub can differ unnoticed."""
+    builds_kernel: bool = True
+    """Whether a second run with real programs is worth building the guest kernel."""
+    omitted: tuple[str, ...] = ()
+    """The submitted files that are not among ``files``, because they are links or exceed the limits."""
+    supplies: str = ""
+    """A hash of the lab's images and packages, so that they are part of the cache key."""
 
     @property
     def folder(self) -> str:
@@ -127,9 +143,11 @@ def grade(
 ) -> Grade:
     """Grade a submission. Raises LabError if the lab cannot run on this machine.
 
-    ``show`` is called with the output of the student's answer.sh. If the submission is a program,
-    ``progress`` is called with a status line before the build and before each check.
+    ``show`` is called with the output of answer.sh, or of the build and the tests. Unless the submission is a
+    script, ``progress`` is called with a status line before the build and before each check.
     """
+    if job.file.parse_with_seed(job.seeds[0]).needs_real_programs:
+        return grade_in_guest(job, None, show, progress)
     grading = regrade_if_needed(job, grade_in_jails(job, progress))
     show(grading.output)
     return grading.grade
@@ -174,7 +192,7 @@ def _grade_docker_commands(job: GradingJob, lab: Lab) -> Grading:
             verdicts.append(outcome.verdict)
             return outcome
 
-        check_marks = tuple(run_lab_checks(lab, answers, examine))
+        check_marks = tuple(run_lab_checks(lab, answers, with_tries(examine, lab, job.seeds[0])))
         result = job.make_grade(lab, check_marks, *script.notes, remark=remark)
         gaps = tuple(gap.removesuffix(f": {REMEDY}") for gap in simulation.testbed.limitation_messages())
     has_commands = any(line.partition(b"#")[0].strip() for line in job.files.get(SCRIPT, b"").splitlines())
@@ -191,6 +209,9 @@ def regrade_if_needed(job: GradingJob, first: Grading, stop: Event | None = None
         return first
     because = first.gaps[0] if first.gaps else LOST_POINTS
     try:
+        if not (job.builds_kernel or kernel_cache_entry(KernelSource.from_environment()).folder.is_dir()):
+            note = f"Your teacher's grader would try it again with real programs, because {because}. {OFFER}"
+            return _with_note(first, note, is_remark=False, digest="")
         second = _grade_with_real_programs(job, stop)
     except NodeError as error:
         note = f"Real programs should grade this again, because {because}. They cannot run here: {error}."
@@ -228,17 +249,71 @@ def _with_note(grading: Grading, note: str, *, is_remark: bool, **changes: objec
     )
 
 
+def grade_in_guest(
+    job: GradingJob,
+    stop: Event | None,
+    show: Callable[[bytes], None] = lambda text: None,
+    progress: Callable[[str], None] = lambda text: None,
+) -> Grade:
+    """Grade the answer to a lab that no simulation can play. Raises LabError if it cannot run here."""
+    try:
+        if job.file.parse_with_seed(job.seeds[0]).submission:
+            result = _grade_images(job, stop, show, progress)
+        else:
+            grading = _grade_with_real_programs(job, stop)
+            show(grading.output)
+            result = grading.grade
+    except NodeError as error:
+        raise LabError(f"{job.file.name} needs real programs, which cannot run here: {error}") from None
+    # Not cached if undecided, because the teacher may install something, or raise a limit.
+    return msgspec.structs.replace(result, digest="") if result.needs_review else result
+
+
+def lab_in_guest(job: GradingJob, seed: int) -> Lab:
+    """Return the job's lab for a seed, with the paths that its files have in the guest."""
+    return with_lab_folder(job.file.parse_with_seed(seed), LAB_FOLDER)
+
+
+def open_image_grader(
+    job: GradingJob, stop: Event | None = None, show: Callable[[bytes], None] = lambda text: None
+) -> closing[ImageGrader]:
+    """Prepare the guest for a submission with a Dockerfile. Raises LabError, NodeError."""
+    lab = lab_in_guest(job, job.seeds[0])
+    guest = prepare_boot(job.file, lab, job.folder, job.files, trusts=job.trusts)
+    gaps = tuple(f'the grader has left out the file "{name}"' for name in job.omitted[:1])
+    return closing(ImageGrader(lab, guest, gaps, stop, show))
+
+
+def _grade_images(
+    job: GradingJob, stop: Event | None, show: Callable[[bytes], None], progress: Callable[[str], None]
+) -> Grade:
+    """Grade a Dockerfile. A check keeps its result of the first seed with which it fails."""
+    answers, marks = parse_key_value_lines(job.files.get(ANSWERS, b"")), dict[str, LabCheckResult]()
+    with open_image_grader(job, stop, show) as grader:
+        for seed in job.seeds:
+            lab = lab_in_guest(job, seed)
+            assert lab.cluster is not None, "the loader gives a submission a host"
+            if seed != job.seeds[0]:  # the written answers are for the student's own values
+                answers = lab.correct_answers
+            examine = with_tries(partial(grader.check_condition, lab.cluster), lab, seed)
+            for mark in run_lab_checks(lab, answers, examine, progress):
+                kept = marks.setdefault(mark.name, mark) if seed == job.seeds[0] else marks.get(mark.name)
+                if kept and (kept.state == "passed" or (kept.undecided and mark.state == "failed")):
+                    marks[mark.name] = mark
+    return job.make_grade(lab_in_guest(job, job.seeds[0]), tuple(marks.values()), remark=grader.remark)
+
+
 def _grade_with_real_programs(job: GradingJob, stop: Event | None) -> Grading:
     """Grade answer.sh in the guest kernel. Raises NodeError if this machine cannot start one."""
-    lab = job.file.parse_with_seed(job.seeds[0])
-    assert lab.cluster is not None, "only labs of docker commands are graded again"
-    boot = prepare_boot({**job.files, f"/{FILE}": job.file.text.encode()}, Progress(), trusts=job.trusts)
+    lab = lab_in_guest(job, job.seeds[0])
+    boot, setup = prepare_boot(job.file, lab, job.folder, job.files, trusts=job.trusts)
     with GuestMachine(boot, cancelled=stop) as machine:
         cluster = GuestLabCluster(machine, tuple(boot.shared))
-        script = cluster.run_script(RunScript(lab.cluster, job.folder, job.files))
+        script = cluster.run_script(setup)
         answers = parse_key_value_lines(job.files.get(ANSWERS, b""))
         certain = CertainFailures(lab, job.files.get(SCRIPT, b""), has_reached_end=script.has_reached_end)
-        check_marks = tuple(run_lab_checks(lab, answers, partial(cluster.check_condition, certain=certain)))
+        examine = with_tries(partial(cluster.check_condition, certain=certain), lab, job.seeds[0])
+        check_marks = tuple(run_lab_checks(lab, answers, examine))
     return Grading(job.make_grade(lab, check_marks, *script.notes), script.output)
 
 

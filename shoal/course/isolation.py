@@ -25,7 +25,7 @@ from threading import Event
 import msgspec
 
 from shoal.course.grade import Grade
-from shoal.course.grading import Grading, GradingJob, grade_in_jails, regrade_if_needed
+from shoal.course.grading import Grading, GradingJob, grade_in_guest, grade_in_jails, regrade_if_needed
 from shoal.course.lab import LabError
 from shoal.decoding import prepared
 from shoal.machine import timeouts
@@ -50,10 +50,13 @@ def grade_in_subprocess(job: GradingJob, processor: int | None = None, stop: Eve
     Raises LabError if the lab cannot run here, and KeyboardInterrupt on Ctrl-C or when ``stop`` is set.
     """
     # A guest kernel has limits of its own, and its first build must not count against a submission.
-    grading = regrade_if_needed(job, _supervise_grading_process(job, processor, stop), stop)
+    if job.file.parse_with_seed(job.seeds[0]).needs_real_programs:
+        result = grade_in_guest(job, stop)
+    else:
+        result = regrade_if_needed(job, _supervise_grading_process(job, processor, stop), stop).grade
     if stop is not None and stop.is_set():
         raise KeyboardInterrupt
-    return grading.grade
+    return result
 
 
 def _supervise_grading_process(job: GradingJob, processor: int | None, stop: Event | None) -> Grading:

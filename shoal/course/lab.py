@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from typing import Annotated, Literal
 
@@ -11,8 +12,12 @@ from msgspec import Meta
 from shoal.judge.verdict import MaelstromKind
 from shoal.maelstrom import faults, steps
 from shoal.maelstrom.settings import NODES_MAX
+from shoal.node.runtime import catalogue
+from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.background import ScenarioTraffic
+from shoal.scenario.schema.chaos_kinds import ScenarioChaos
 from shoal.scenario.schema.model import AnyStep, Scenario
+from shoal.scenario.schema.programs import all_programs
 from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 Value = str | int | bool
@@ -106,8 +111,35 @@ class LabRunConfigWithRules(LabRunConfig, frozen=True, kw_only=True):
     rules: str
 
 
+class SubmittedImage(Struct, frozen=True, kw_only=True):
+    """An image that the grader builds from a submission. Its paths count from the submission's folder."""
+
+    dockerfile: Annotated[str, Meta(min_length=1)] = "Dockerfile"
+    context: Annotated[str, Meta(min_length=1)] = "."
+    tag: str = "submission"
+
+
+class LabTests(Struct, frozen=True, kw_only=True):
+    """The teacher's own tests, which run in the submission's folder once its images are built."""
+
+    command: Annotated[str, Meta(min_length=1)]
+    """A line of bash."""
+    points: dict[str, Annotated[int, Meta(ge=0)]] | Annotated[int, Meta(ge=0)] = {}
+    """The points of each test, or the points for the exit code 0."""
+    junit: str = ""
+    """The JUnit files that the command writes, as a glob. unittest and pytest need none."""
+    packages: str | tuple[str, ...] | None = None
+    """The Python packages of the tests; by default those of the lab."""
+    timeout: Seconds = seconds(300.0)
+    """The longest virtual time that one test may take."""
+
+
+WHOLE_COMMAND = "*"
+"""As the `test` of a condition, it stands for the exit code of the lab's test command."""
+
+
 class Condition(Struct, frozen=True, kw_only=True):
-    """One requirement of a check. It sets exactly one of steps, invariants, inspect, fact and run."""
+    """One requirement of a check. It has steps or traffic, or one of invariants, inspect, fact, run, test."""
 
     why: str = ""
     """The rule that is broken if the condition fails. A `run` may leave that to the lab's `promises`."""
@@ -115,6 +147,13 @@ class Condition(Struct, frozen=True, kw_only=True):
     """A likely cause of the failure, which the student sees as a guess."""
     steps: tuple[AnyStep, ...] = ()
     traffic: tuple[ScenarioTraffic, ...] = ()
+    chaos: tuple[ScenarioChaos, ...] = ()
+    lasts: Seconds = msgspec.field(name="for", default=seconds(0.0))
+    """How long the traffic and the random faults go on."""
+    tries: Annotated[int, Meta(ge=1, le=1000)] = 1
+    """How often the condition is played, each time with other random faults."""
+    test: str = ""
+    """The name of one of the lab's `tests`, or of their class or module."""
     invariants: tuple[str, ...] = ()
     inspect: DockerInspectFieldSelector | None = None
     fact: str = ""
@@ -147,14 +186,22 @@ class LabCheck(Struct, frozen=True, kw_only=True):
 class Lab(Struct, frozen=True, kw_only=True):
     """A parsed lab.yaml, with its placeholders replaced by one student's random values.
 
-    If the lab defines a ``cluster``, students solve it with docker commands. Otherwise they write a program.
+    Students answer with a Dockerfile if the lab has a ``submission``, with a program if it has ``runs``, and
+    otherwise with docker commands.
     """
 
     title: str
     aim: str = ""
     vary: dict[str, str | tuple[str | int, ...]] = msgspec.field(default_factory=dict)
     hints: tuple[str, ...] = ()
+    submission: SubmittedImage | tuple[SubmittedImage, ...] = ()
+    images: tuple[str, ...] = ()
+    """The images that the grader takes from the teacher's engine or a registry."""
+    packages: str | tuple[str, ...] = ()
+    """The Python packages that containers can install: a list, or a requirements file in the lab's folder."""
+    tests: LabTests | None = None
     cluster: Scenario | None = None
+    """The initial state for docker commands. For a Dockerfile, each condition sets it up anew."""
     facts: dict[str, str] = msgspec.field(default_factory=dict)
     """The questions of answers.yaml, by their keys."""
     readable: tuple[str, ...] = ()
@@ -164,7 +211,36 @@ class Lab(Struct, frozen=True, kw_only=True):
     """The lab's requirements, keyed by the request type, rule, workload or measure that tests them."""
     silent: str = ""
     """The student's feedback if a script's request gets no response. It overrides the condition's `why`."""
-    checks: Annotated[tuple[LabCheck, ...], Meta(min_length=1)]
+    checks: tuple[LabCheck, ...] = ()
+
+    @property
+    def answer_kind(self) -> Literal["commands", "program", "image"]:
+        """What students hand in."""
+        if self.submission:
+            return "image"
+        return "commands" if self.cluster else "program"
+
+    @property
+    def submitted_images(self) -> tuple[SubmittedImage, ...]:
+        """The key `submission`, always as a tuple."""
+        return self.submission if isinstance(self.submission, tuple) else (self.submission,)
+
+    @property
+    def needs_real_programs(self) -> bool:
+        """Whether no simulated cluster can play the lab, whatever the answer is."""
+        if self.submission or self.images or self.packages:
+            return True
+        for program in self.all_programs():
+            image = catalogue.find_built_in_image(program.image)
+            if image is None or not image.is_simulated or (program.files and not os.path.isabs(program.files)):
+                return True
+        return False
+
+    def all_programs(self) -> Iterator[ContainerOrServiceSpec]:
+        """Yield the containers and services that the lab's cluster and its checks start."""
+        steps = tuple(step for condition in self.all_check_conditions() for step in condition.steps)
+        for scenario in filter(None, (self.cluster, Scenario(title="", timeline=steps))):
+            yield from (program for _, program in all_programs(scenario))
 
     @property
     def max_points(self) -> int:

@@ -50,7 +50,7 @@ def find_leaked_answers(file: LabFile, seed: int) -> Iterator[str]:
     """
     lab, shown_for = file.parse_with_seed(seed), cache(partial(_docker_output_for_seed, file))
     for fact, answer in lab.correct_answers.items():
-        if lab.cluster is None or fact in lab.readable or not answer:
+        if lab.cluster is None or lab.needs_real_programs or fact in lab.readable or not answer:
             continue
         if not (places := [place for place in shown_for(seed) if contains_whole_value(place.text, answer)]):
             continue

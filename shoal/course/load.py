@@ -14,10 +14,14 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
+from shoal.scenario.schema.model import Scenario
+
 from msgspec.structs import asdict, replace
 
 from shoal.advice.suggestions import suggested_command
-from shoal.course.lab import Condition, Lab, LabError, LabRunConfig, LabRunConfigWithRules
+from shoal.course.lab_errors import find_cluster_section_errors, find_lab_definition_errors
+from shoal.course.lab_files import find_missing_file_errors, read_lab_files
+from shoal.course.lab import WHOLE_COMMAND, Condition, LabCheck, Lab, LabError, LabRunConfig, LabRunConfigWithRules
 from shoal.course.reasons import required_feedback_keys
 from shoal.course.rules import RULES, defined_function_names
 from shoal.course.searches import find_search_errors
@@ -44,6 +48,8 @@ FILE = "lab.yaml"
 ORDER = (1, 2, 3, 4, 19, 5, 20, 6, 7, 8, 9, 15, 10, 16, 11, 12, 17, 13, 18, 14)
 """The numbers of Shoal's labs, so that each builds on those before it. A lab keeps its number for ever."""
 _PLACEHOLDER = re.compile(r"<< ?(\w+) ?>>")
+_KEYS_WITH_FILES = re.compile("round_trips|submission|packages|files")
+"""Saves parsing the text of a lab that has none of these keys."""
 _RANGE = re.compile(r"(\d{1,9})-(\d{1,9})")
 
 
@@ -58,6 +64,8 @@ class LabFile:
     table_path: str = ""
     table: str = ""
     """The text of its cluster's table of round trips, if it has one. ``table_path`` is within its folder."""
+    files: tuple[tuple[str, bytes], ...] = ()
+    """The paths and contents of its other files, if its tests, packages or containers can use them."""
 
     def placeholder_values(self, seed: int) -> dict[str, str]:
         """Return a seed's random value for each placeholder in the `vary` section of lab.yaml.
@@ -117,15 +125,16 @@ def load(folder: Path) -> LabFile:
     """Read the lab in a folder. Raises LabError, OSError."""
     rules = read_text(folder / RULES) if (folder / RULES).exists() else ""
     text = read_text(folder / FILE)
-    return LabFile(folder.name, text, rules, *_read_round_trips(folder, text))
-
-
-def _read_round_trips(folder: Path, text: str) -> tuple[str, str]:
-    """Return the path and the text of the table that a lab's cluster names, if any. Raises LabError."""
     try:
-        value, _ = parse_yaml(text, FILE) if "round_trips" in text else (None, None)
+        value, _ = parse_yaml(text, FILE) if _KEYS_WITH_FILES.search(text) else (None, None)
     except ScenarioError:
-        return "", ""  # parsing the lab reports it
+        value = None  # parsing the lab reports it
+    table_path, table = _read_round_trips(folder, value)
+    return LabFile(folder.name, text, rules, table_path, table, read_lab_files(folder, value))
+
+
+def _read_round_trips(folder: Path, value: Any) -> tuple[str, str]:
+    """Return the path and the text of the table that a lab's cluster names, if any. Raises LabError."""
     match value:
         case {"cluster": {"round_trips": str(name)}} if name:
             if Path(name).is_absolute() or not (folder / name).resolve().is_relative_to(folder.resolve()):
@@ -154,7 +163,7 @@ def read_text(path: Path) -> str:
 @lru_cache(32)
 def _parse_lab(file: LabFile, seed: int) -> Lab:
     name, drawn = f"{file.name}/{FILE}", file.placeholder_values(seed).values()
-    problems = partial(_find_lab_definition_errors, functions=defined_function_names(file.rules, file.name))
+    problems = partial(find_lab_definition_errors, functions=defined_function_names(file.rules, file.name))
     try:
         value, positions = parse_yaml(file.fill_placeholders(file.text, seed), name)
 
@@ -168,11 +177,13 @@ def _parse_lab(file: LabFile, seed: int) -> Lab:
                     lab = replace(lab, cluster=cluster)
             except InvalidSites as error:
                 raise_first_problem([(("cluster", *error.key), str(error))], name, positions)
-            raise_first_problem(check(lab), name, positions)
+            lab = _with_implied_parts(lab)
+            raise_first_problem(_at_written_keys(check(lab), lab), name, positions)
+            raise_first_problem(find_missing_file_errors(lab, dict(file.files)), name, positions)
             return lab
 
         convert(lambda word: True, problems)
-        lab = convert(lambda word: word in drawn, _find_cluster_section_errors)
+        lab = convert(lambda word: word in drawn, find_cluster_section_errors)
         if lab.cluster is not None:
             _announce_settings_once(name, tuple(lab.cluster.settings.items()))
         runs: dict[str, LabRunConfig] = {
@@ -181,6 +192,33 @@ def _parse_lab(file: LabFile, seed: int) -> Lab:
         return replace(lab, runs=runs) if file.rules else lab
     except ScenarioError as error:
         raise LabError(str(error)) from None
+
+
+def _checks_of_tests(lab: Lab) -> tuple[LabCheck, ...]:
+    points = lab.tests.points if lab.tests else {}
+    if isinstance(points, int):
+        return (LabCheck(name="The tests", points=points, conditions=(Condition(test=WHOLE_COMMAND),)),)
+    return tuple(
+        LabCheck(name=name, points=worth, conditions=(Condition(test=name),)) for name, worth in points.items()
+    )
+
+
+def _with_implied_parts(lab: Lab) -> Lab:
+    """Put a check for each test with points before the others, and give a submission a host to run on."""
+    if lab.submission and lab.cluster is None:
+        lab = replace(lab, cluster=Scenario(title="lab", nodes=1))
+    return replace(lab, checks=(*_checks_of_tests(lab), *lab.checks))
+
+
+def _at_written_keys(problems: Iterator[Problem], lab: Lab) -> Iterator[Problem]:
+    """Number the checks of ``problems`` as the file does, which lacks the checks of the tests."""
+    implied = len(_checks_of_tests(lab))
+    for key, reason in problems:
+        match key:
+            case ("checks", int(number), *rest):
+                yield ("checks", number - implied, *rest) if number >= implied else ("tests", "points"), reason
+            case _:
+                yield key, reason
 
 
 @lru_cache(32)
@@ -221,173 +259,3 @@ def _filter_variants_and_add_defaults(value: Any, is_drawn: Callable[[str], bool
         for name, inner in value.items()
         if name != "only"
     }
-
-
-def _find_cluster_section_errors(lab: Lab) -> Iterator[Problem]:
-    if lab.cluster is not None:
-        for key, reason in validation.problems(lab.cluster):
-            yield ("cluster", *key), reason
-        for unused in ("traffic", "watch", "chaos", "judge", "invariants"):
-            if getattr(lab.cluster, unused):
-                yield ("cluster", unused), f'"{unused}" does nothing while a student works: leave it out'
-
-
-def _find_lab_definition_errors(lab: Lab, functions: Sequence[str]) -> Iterator[Problem]:
-    if (lab.cluster is None) == (not lab.runs):
-        yield ("title",), "a lab has either a cluster, for docker commands, or runs, for a program"
-    earlier: list[str] = []
-    for number, check in enumerate(lab.checks):
-        if check.name in earlier:
-            yield ("checks", number, "name"), "another check has this name"
-        for part in ("needs", "after"):
-            for name in getattr(check, part):
-                if name not in earlier:
-                    yield ("checks", number, part), f'no earlier check has the name "{name}"'
-        earlier.append(check.name)
-        for place, condition in enumerate(check.conditions):
-            for reason in (
-                *_find_check_condition_errors(lab, condition),
-                *_find_missing_feedback_errors(lab, condition),
-            ):
-                yield ("checks", number, "conditions", place), reason
-    for name, run in lab.runs.items():
-        for key, reason in (
-            *_find_run_config_errors(run),
-            *find_search_errors(run),
-            *_find_rule_errors(run, functions),
-        ):
-            yield ("runs", name, *key), reason
-    for fact in sorted(set(lab.readable).difference(lab.facts)):
-        yield ("readable",), f'there is no fact "{fact}": this lab has {", ".join(lab.facts) or "none"}'
-    yield from limits.problems(lab)
-
-
-def _find_missing_feedback_errors(lab: Lab, condition: Condition) -> Iterator[str]:
-    if condition.why:
-        return
-    if condition.run not in lab.runs:
-        yield '"why" is missing: say which rule is broken if this condition fails'
-        return
-    for name in required_feedback_keys(condition, lab.runs[condition.run]):
-        if name not in lab.promises:
-            yield f'a student would get no reason: add "why" here, or "{name}" to the lab\'s promises'
-
-
-def _find_check_condition_errors(lab: Lab, condition: Condition) -> Iterator[str]:
-    if (
-        sum(
-            map(
-                bool,
-                (condition.steps, condition.invariants, condition.inspect, condition.fact, condition.run),
-            )
-        )
-        != 1
-    ):
-        yield "a condition has exactly one of steps, invariants, inspect, fact and run"
-    if bool(condition.inspect or condition.fact) != (
-        condition.equals is not None
-        or condition.is_not is not None
-        or condition.below is not None
-        or bool(condition.contains or condition.apart_from)
-    ):
-        yield "inspect and fact go together with is, is_not, contains or below"
-    if (condition.traffic and not condition.steps) or (
-        (condition.without or condition.at_most or condition.at_least) and not condition.run
-    ):
-        yield "traffic needs steps; without, at_most and at_least need a run"
-    yield from (
-        f"traffic: {reason}" for traffic in condition.traffic for _, reason in traffic_problems(traffic)
-    )
-    if condition.apart_from and not condition.inspect:
-        yield "apart_from needs inspect"
-    inspected = [inspection for inspection in (condition.inspect, condition.apart_from) if inspection]
-    if any(
-        sum(map(bool, (inspection.container, inspection.network, inspection.service))) != 1
-        for inspection in inspected
-    ):
-        yield "inspect names one container, network or service"
-    if lab.cluster is None and not (condition.run or condition.fact):
-        yield "this condition needs a lab with a cluster"
-    sites = lab.cluster.sites if lab.cluster else {}
-    hosts = [
-        node
-        for step in condition.steps
-        for _, node in validation.nodes_named_in_step(step)
-        if not (node in sites and takes_sites(step))
-    ]
-    known_hosts: list[str] = []
-    if lab.cluster:
-        known_hosts = list(node_names(lab.cluster))
-    for what, names, known in (
-        ("fact", [condition.fact], [*lab.facts]),
-        ("run", [condition.run], [*lab.runs]),
-        ("invariant", condition.invariants, [kind.name for kind in KINDS]),
-        ("host", [inspection.on for inspection in inspected] or hosts, known_hosts),
-    ):
-        for name in names:
-            if name and name not in known:
-                yield f'there is no {what} "{name}": this lab has {", ".join(known) or "none"}'
-
-
-def _find_run_config_errors(run: LabRunConfig) -> Iterator[Problem]:
-    if run.workload not in WORKLOADS:
-        yield ("workload",), f"write one of {', '.join(WORKLOADS)}"
-    if not (run.script or run.time_limit > 0):
-        yield (), "nothing happens in this run: add a time_limit or a script"
-    if run.nemesis and run.nemesis_interval <= 0:
-        yield ("nemesis_interval",), "nemesis_interval must be more than 0s"
-    for kind in run.nemesis:
-        if kind in (*POINT_KINDS, "hold", "lull") and not run.time_limit:
-            yield ("nemesis",), f"{kind} needs a time_limit"
-    if run.recovery and (run.script or not run.time_limit):
-        yield ("recovery",), "recovery needs a time_limit, and no script"
-    if len(run.sizes) >= run.tries:
-        yield ("sizes",), f"not all sizes would be played: raise tries to {len(run.sizes) + 1}"
-    fewest = min([run.nodes, *(size.nodes for size in run.sizes if size.nodes)])
-    known = {f"n{number}" for number in range(1, fewest + 1)}
-    for number, step in enumerate(run.script):
-        for name in _nodes_named_by(step):
-            if name and name not in known:
-                yield (
-                    ("script", number),
-                    f'there is no host "{name}": write one of {", ".join(sorted(known))}',
-                )
-        if isinstance(step, steps.Question) and step.every <= 0:
-            yield ("script", number), "every must be more than 0s"
-        if isinstance(step, steps.Find):
-            known |= {step.name, f"not-{step.name}", *step.others}
-        if isinstance(step, steps.Ask):
-            yield from ((("script", number), reason) for reason in _find_ask_step_errors(step))
-
-
-def _find_rule_errors(run: LabRunConfig, functions: Sequence[str]) -> Iterator[Problem]:
-    rules = [("rule", name) for name in run.rule_names]
-    for key, name in (*rules, ("requests", run.requests), ("last_requests", run.last_requests)):
-        if name and name not in functions:
-            yield (key,), f'{RULES} has no function "{name}": it has {", ".join(functions) or "none"}'
-    if run.requests and (not run.rule or not run.time_limit or run.workload != LabRunConfig().workload):
-        yield ("requests",), "requests needs a rule and a time_limit, and takes the place of a workload"
-    if run.last_requests and not run.has_own_requests:
-        yield ("last_requests",), "last_requests needs requests"
-    if run.observe and not run.rule:
-        yield ("observe",), "observe needs a rule"
-
-
-def _find_ask_step_errors(step: steps.Ask) -> Iterator[str]:
-    if step.client and (step.source or step.background or not isinstance(step.body.get("msg_id"), int)):
-        yield "client needs a whole number as the msg_id of its body, and neither from nor background"
-    if step.rising and not isinstance(step.body.get(step.rising), int):
-        yield f'rising needs a whole number in the field "{step.rising}" of the body'
-    if step.final and not step.within:
-        yield "final needs within"
-    if step.background and (step.within or step.lasts or step.times > 1 or step.source or step.or_end):
-        yield "a client in the background asks once: leave out within, for, times, from and or_end"
-
-
-def _nodes_named_by(step: steps.Step) -> Iterator[str]:
-    if isinstance(step, steps.NodeStep):
-        yield from step.nodes
-    if isinstance(step, steps.Partition):
-        yield from step.to
-    if isinstance(step, steps.Ask):
-        yield step.source

@@ -60,6 +60,8 @@ class StudentWork:
 
     files: dict[str, bytes]
     remarks: tuple[str, ...] = ()
+    omitted: tuple[str, ...] = ()
+    """The files that are left out, because they are links or exceed the limits."""
 
 
 def read_student_work(paths: Mapping[str, Path], name: str = "", lab: Lab | None = None) -> StudentWork:
@@ -70,19 +72,22 @@ def read_student_work(paths: Mapping[str, Path], name: str = "", lab: Lab | None
     is added.
     """
     wanted: tuple[str, ...] = (SCRIPT, *PROGRAMS)
+    dockerfile = PurePosixPath(lab.submitted_images[0].dockerfile) if lab and lab.submission else None
     if lab is not None:
-        wanted = (SCRIPT,) if lab.cluster else PROGRAMS
+        wanted = (str(dockerfile),) if dockerfile else (SCRIPT,) if lab.cluster else PROGRAMS
     try:
         with ExitStack() as opened:
-            search = _SubmissionFileSelector(SubmissionFileListing(paths, opened), name)
+            listing = SubmissionFileListing(paths, opened, keeps_hidden=dockerfile is not None)
+            search = _SubmissionFileSelector(listing, name, is_build_context=dockerfile is not None)
             files = search.select_files(wanted)
     except UnreadableSubmission:
         raise
     except Exception as error:  # noqa: BLE001 - tarfile and zipfile raise all kinds for a made-up header
         raise UnreadableSubmission(f"the submission cannot be read ({error_message_of(error)})") from None
-    files = {path: _as_utf8(path, content) for path, content in files.items()}
+    if dockerfile is None:  # a build gets the very bytes that Docker would get
+        files = {path: _as_utf8(path, content) for path, content in files.items()}
     if lab is not None:
-        files = add_starter_library(files)
+        files = files if dockerfile else add_starter_library(files)
         may_have_facts = bool(lab.facts) and len(search.entries) > 1  # beside the answer, by any name
         required = [wanted]
         if may_have_facts:
@@ -94,7 +99,7 @@ def read_student_work(paths: Mapping[str, Path], name: str = "", lab: Lab | None
     for path in files:
         if any(str(above) in files for above in PurePosixPath(path).parents):
             raise UnreadableSubmission(f'"{path}" lies in a folder that is a file, too')
-    return StudentWork(dict(sorted(files.items())), tuple(search.remarks))
+    return StudentWork(dict(sorted(files.items())), tuple(search.remarks), tuple(search.omitted))
 
 
 def add_starter_library(files: Mapping[str, bytes]) -> dict[str, bytes]:
@@ -127,8 +132,10 @@ class _SubmissionFileSelector:
     Its methods can raise UnreadableSubmission, and the errors of zipfile and tarfile.
     """
 
-    def __init__(self, listing: SubmissionFileListing, lab: str) -> None:
+    def __init__(self, listing: SubmissionFileListing, lab: str, *, is_build_context: bool) -> None:
         self.remarks: list[str] = []
+        self.omitted: list[str] = []
+        self._is_build_context = is_build_context
         self._problems, self._outside = listing.problems, listing.outside
         self._archives = {entry.archive for entry in listing.entries}
         self.entries = listing.entries
@@ -145,11 +152,13 @@ class _SubmissionFileSelector:
 
     def select_files(self, wanted: Sequence[str]) -> dict[str, bytes]:
         """Find the answer file, which has one of the ``wanted`` names, and return the files of its folder."""
-        answer = self._choose_among_duplicates(self._files_named(wanted)) or self._guess_answer_file(wanted)
+        answer = self._choose_among_duplicates(self._files_named(wanted))
+        if answer is None and not self._is_build_context:
+            answer = self._guess_answer_file(wanted)
         if answer is None and (self._problems or self._outside):
             raise UnreadableSubmission(self._problems[0] if self._problems else self._outside)
         self.remarks += [f"A part is not graded, because {problem}." for problem in self._problems[:3]]
-        root = answer[0].path.parent if answer else self._common_folder()
+        root = answer[0].path.parents[answer[1].count("/")] if answer else self._common_folder()
         chosen = {answer[1]: answer[0]} if answer else {}
         for name in (STUDENT, ANSWERS):
             if found := self._choose_among_duplicates(self._files_named((name,)), root):
@@ -162,7 +171,7 @@ class _SubmissionFileSelector:
             for entry in self.entries
             if root in entry.path.parents
             and home in (None, entry.archive)
-            and str(entry.path) not in self._archives
+            and (str(entry.path) not in self._archives or (self._is_build_context and answer is not None))
         }
         earlier = wanted[: wanted.index(answer[1])] if answer else ()  # they would run in its place
         for name in (*chosen, *earlier):
@@ -185,7 +194,7 @@ class _SubmissionFileSelector:
             (entry, name)
             for name in names
             for entry in self.entries
-            if _SPELLINGS[name].fullmatch(entry.path.name) and "node_modules" not in entry.path.parts
+            if _is_spelling_of(name, entry.path) and "node_modules" not in entry.path.parts
         ]
         return sorted(found, key=lambda copy: len(copy[0].path.parts))
 
@@ -271,6 +280,7 @@ class _SubmissionFileSelector:
             else:
                 kept[name] = others[name]
                 room -= others[name].size
+        self.omitted = [name for name, _ in omitted]
         if omitted:
             names = _format_paths(name for name, _ in omitted)
             self.remarks.append(f"It is graded without {names}, because {omitted[0][1]}.")
@@ -279,6 +289,14 @@ class _SubmissionFileSelector:
             if entry in needed:
                 self._read_cached(entry)
         return {name: self._read_cached(entry) for name, entry in kept.items()}
+
+
+def _is_spelling_of(name: str, path: PurePosixPath) -> bool:
+    """Return whether a submitted file means ``name``: a standard name, or the path of a lab's Dockerfile."""
+    if name in _SPELLINGS:
+        return bool(_SPELLINGS[name].fullmatch(path.name))
+    ending = "/".join(path.parts[-1 - name.count("/") :])
+    return bool(re.fullmatch(rf"{re.escape(name)}(?: ?\(\d+\))?(?:\.txt)?", ending, re.IGNORECASE))
 
 
 def _check_file_type_and_limits(name: str, entry: SubmittedFile, count: int, room: int) -> None:
@@ -298,6 +316,8 @@ def _check_file_type_and_limits(name: str, entry: SubmittedFile, count: int, roo
 
 def _is_unedited_starter_file(name: str, text: str) -> bool:
     """Return whether a submitted file is still the unedited template from `shoal lab start`."""
+    if name not in _SPELLINGS:
+        return False
     if name == ANSWERS:
         return not any(parse_key_value_lines(text.encode()).values())
     return any(text == starter.read_text("utf-8").strip() for starter in STARTERS.glob(f"*/{name}"))

@@ -13,6 +13,7 @@ from shoal.course.archives import is_ignored
 from shoal.course.grade import Grade, satisfies_condition
 from shoal.course.grading import GradingJob, grade
 from shoal.course.lab import Lab, LabError
+from shoal.course.lab_files import read_folder
 from shoal.course.leaks import find_leaked_answers
 from shoal.course.load import load, read_text
 from shoal.course.students import ANSWERS
@@ -58,13 +59,18 @@ def solution_files(
 
     With ``wrong``, the files are edited to contain that deliberate mistake.
     """
-    paths = [path for path in sorted(folder.glob(f"{SOLUTION}/*")) if not is_ignored(path.name)]
-    texts = {path.name: read_text(path) for path in paths if path.is_file()}
+    file, others = load(folder), dict[str, bytes]()
+    is_image = bool(file.parse_with_seed(seed).submission)
+    if is_image and (folder / SOLUTION).is_dir():
+        others = read_folder(folder / SOLUTION)
+        texts = {name: text for name, content in others.items() if (text := _as_text(content))}
+    else:
+        paths = [path for path in sorted(folder.glob(f"{SOLUTION}/*")) if not is_ignored(path.name)]
+        texts = {path.name: read_text(path) for path in paths if path.is_file()}
     if not texts:
         raise LabError(
             f"{folder} has no files in {SOLUTION}/: Shoal's own solutions are only in its repository"
         )
-    file = load(folder)
     texts = {name: file.fill_placeholders(text, seed) for name, text in texts.items()}
     texts.setdefault(
         ANSWERS,
@@ -76,7 +82,16 @@ def solution_files(
         if not any(old in text for text in texts.values()):
             raise LabError(f'{folder / WRONG} replaces "{old}", which the solution does not have')
         texts = {name: text.replace(old, new) for name, text in texts.items()}
-    return add_starter_library({name: text.encode() for name, text in texts.items()})
+    files = {name: text.encode() for name, text in texts.items()}
+    return others | files if is_image else add_starter_library(files)
+
+
+def _as_text(content: bytes) -> str:
+    """Return the text of a UTF-8 file, and "" for any other file."""
+    try:
+        return content.decode()
+    except UnicodeDecodeError:
+        return ""
 
 
 def verify(folder: Path, seed: int, *, only_solution: bool = False) -> list[str]:

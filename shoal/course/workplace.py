@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import os
+import shutil
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,12 +21,16 @@ from shoal.cluster.simulated.replay import replay
 from shoal.cluster.stored_data import find_resumable_cluster
 from shoal.cluster.stored_options import contradiction
 from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.course import cluster_checks
+from shoal.course.cluster_checks import check_condition_on_cluster, initial_cluster_state
 from shoal.course.archives import UnreadableSubmission
 from shoal.course.earlier_work import migrate_old_submission
-from shoal.course.grade import Grade, run_lab_checks
+from shoal.course.grade import Examine, Grade, run_lab_checks
 from shoal.course.grading import GradingJob
 from shoal.course.lab import Lab, LabError
+from shoal.course.lab_files import STARTER, read_folder, with_lab_folder
+from shoal.course.tries import with_tries
+from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
+from shoal.cluster.testbed.images.wanted import WantedImage
 from shoal.course.load import LABS, LabFile, find, load, read_text
 from shoal.course.students import (
     ANSWERS,
@@ -39,7 +45,7 @@ from shoal.course.submissions import STARTERS, read_student_work, write_files
 from shoal.machine import durable_files
 from shoal.scenario.play.sequence import set_up_and_execute_steps
 from shoal.scenario.schema.topology import node_settings_of
-from shoal.scenario.worlds.testbed import StepFailed
+from shoal.scenario.worlds.testbed import StepFailed, Unsupported
 from shoal.versions.stored_formats import WORKPLACE, UnknownFormat
 
 TEXT = "README.md"
@@ -112,22 +118,33 @@ class StudentLabFolder:
             "utf-8",
         )
         (self.folder / TEXT).write_text(text, "utf-8")
+        if lab.submission:
+            self._copy_starter_folder()
         starters = (STARTERS / ("commands" if lab.cluster else language or LANGUAGES[0])).glob("*.*")
-        files = {path.name: read_text(path) for path in starters}
+        files = {} if lab.submission else {path.name: read_text(path) for path in starters}
         if lab.facts:
             files[ANSWERS] = "\n".join(f"# {question}\n{key}: \n" for key, question in lab.facts.items())
         kept = sorted(path.name for path in self.folder.glob("[Mm]ain*"))
-        if not kept:
+        if lab.submission or not kept:
             for name, text in files.items():
                 if not (self.folder / name).exists():
                     (self.folder / name).write_text(text, "utf-8")
         if language and lab.cluster:
-            return "this lab is answered with docker commands, so --language has no effect"
+            answer = "a Dockerfile" if lab.submission else "docker commands"
+            return f"this lab is answered with {answer}, so --language has no effect"
         if language and kept and not files.keys() & kept:
             return f"there is no {language} starter beside {kept[0]}: move that file away, and start again"
         return ""
 
-    def create_grading_job(self, *seeds: int) -> GradingJob:
+    def _copy_starter_folder(self) -> None:
+        """Copy those of the teacher's starter files that the student's folder lacks."""
+        if (starter := self.source / STARTER).is_dir():
+            for name in read_folder(starter):
+                if not os.path.lexists(self.folder / name):
+                    (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+                    shutil.copy(starter / name, self.folder / name)
+
+    def create_grading_job(self, *seeds: int, builds_kernel: bool = True) -> GradingJob:
         """Create a GradingJob for the work in this folder. If no seeds are given, use the student's seed."""
         try:
             work = read_student_work({"": self.folder}, self.source.name, self.parsed_lab)
@@ -142,6 +159,8 @@ class StudentLabFolder:
             work.remarks,
             trusts=True,
             confirms_failures=True,
+            builds_kernel=builds_kernel,
+            omitted=work.omitted if self.parsed_lab.submission else (),
         )
 
     @contextmanager
@@ -181,24 +200,27 @@ class StudentLabFolder:
         lifecycle.resume(ClusterOptions(name), (), lambda _: None)
         return True
 
-    def start_cluster(self, name: str, *, is_live: bool) -> None:
+    def start_cluster(self, name: str, *, is_live: bool, log: Callable[[str], None] = lambda _: None) -> None:
         """Start the lab's cluster. An existing cluster is replaced only if a lab started it."""
-        lab, label = self.parsed_lab, cluster_directory_path(name) / LAB_OF_CLUSTER
+        lab = with_lab_folder(self.parsed_lab, self.source)
+        label = cluster_directory_path(name) / LAB_OF_CLUSTER
         assert lab.cluster is not None, "only labs of docker commands have a cluster"
         if label.exists():
             lifecycle.delete(name)
-        if is_live:
+        if is_live or lab.needs_real_programs:
             lifecycle.start(
                 ClusterOptions(name, lab.cluster.nodes, settings=node_settings_of(lab.cluster)),
                 lambda _: None,
             )
             try:
-                asyncio.run(_prepare_live_cluster(name, lab))
+                _take_local_images(name, lab, log)
+                if not lab.submission:  # those containers need the image that the student is yet to write
+                    asyncio.run(_prepare_live_cluster(name, lab))
             except StepFailed as error:
                 lifecycle.delete(name)
                 raise LabError(f"{self.source.name}: {error}") from None
         else:
-            launch.start(name, cluster_checks.initial_cluster_state(lab, self.student_seed))
+            launch.start(name, initial_cluster_state(lab, self.student_seed))
         durable_files.replace_file(label, str(self.student_seed).encode())
 
     def grade_student_cluster(self, name: str) -> Grade:
@@ -206,36 +228,29 @@ class StudentLabFolder:
 
         A simulated cluster is first copied by replaying it, so that the checks do not change the original.
         """
-        lab, job = self.parsed_lab, self.create_grading_job()
+        lab, job = with_lab_folder(self.parsed_lab, self.source), self.create_grading_job()
         if not self._owns_cluster(name):
             raise LabError(
                 f'the cluster of this lab does not run: "{suggested_command("lab start", name)}" starts it'
             )
         cluster, answers = require_running_cluster(name), parse_key_value_lines(job.files.get(ANSWERS, b""))
+
+        def grade_with(examine: Examine) -> Grade:
+            marks = run_lab_checks(lab, answers, with_tries(examine, lab, self.student_seed))
+            return job.make_grade(lab, tuple(marks))
+
         if cluster.is_simulated:
             lifecycle.send_supervisor_command(
                 cluster, command="wait"
             )  # brings the recording up to the current time
             with closing(replay(*recording.read(cluster.directory / RECORDING))) as copy:
-                check_marks = run_lab_checks(
-                    lab,
-                    answers,
-                    lambda condition: copy.run_coroutine(
-                        cluster_checks.check_condition_on_cluster(condition, copy.testbed)
-                    ),
+                return grade_with(
+                    lambda condition: copy.run_coroutine(check_condition_on_cluster(condition, copy.testbed))
                 )
-                return job.make_grade(lab, tuple(check_marks))
         with asyncio.Runner() as runner:
             testbed = runner.run(_live_testbed(name))
             try:
-                check_marks = run_lab_checks(
-                    lab,
-                    answers,
-                    lambda condition: runner.run(
-                        cluster_checks.check_condition_on_cluster(condition, testbed)
-                    ),
-                )
-                return job.make_grade(lab, tuple(check_marks))
+                return grade_with(lambda condition: runner.run(check_condition_on_cluster(condition, testbed)))
             finally:
                 runner.run(testbed.__aexit__(None, None, None))
 
@@ -243,6 +258,16 @@ class StudentLabFolder:
 def is_lab_cluster(name: str) -> bool:
     """Return whether a lab has started the cluster of this name."""
     return (cluster_directory_path(name) / LAB_OF_CLUSTER).exists()
+
+
+def _take_local_images(name: str, lab: Lab, log: Callable[[str], None]) -> None:
+    """Copy those of the lab's images to its cluster that the student's own engine has."""
+    # As the images of a later step, the others are pulled only when they are used.
+    wanted = [WantedImage(image, pull_policy="never", prefers_original=True, step=0) for image in lab.images]
+    try:
+        ImageSupplier(wanted, hosts_of_cluster(name), log, local_images=True).prepare()
+    except Unsupported as error:
+        log(f"Warning: {error}.")
 
 
 async def _live_testbed(name: str) -> LiveTestbed:

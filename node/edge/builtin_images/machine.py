@@ -27,10 +27,11 @@ ETC = (
 
 APT = """\
 APT::Update::Pre-Invoke {
+    "getent hosts deb.debian.org >/dev/null";
     "echo 'This container uses the programs of your machine. For apt, pull the original image' >&2; exit 1";
 };
 """
-"""Makes `apt update` fail with an explanation."""
+"""Makes `apt update` fail with an explanation. The lookup tells a grader what the container has lacked."""
 
 PAM = """\
 auth     sufficient pam_rootok.so

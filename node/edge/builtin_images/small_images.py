@@ -143,7 +143,8 @@ def write_image(image: Image, recipe: SmallImageRecipe, folder: Path) -> None:
 
 def _write_alpine_files(folder: Path) -> None:
     message = "The built-in alpine has no packages. Get the original: docker pull alpine"
-    write_executable(folder / "usr/bin/apk", f"#!/bin/sh\necho '{message}' >&2\nexit 1\n")
+    lookup = "nslookup dl-cdn.alpinelinux.org >/dev/null 2>&1"  # tells a grader what the container has lacked
+    write_executable(folder / "usr/bin/apk", f"#!/bin/sh\n{lookup}\necho '{message}' >&2\nexit 1\n")
 
 
 def _write_hello_world_files(folder: Path) -> None:

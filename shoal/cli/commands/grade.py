@@ -36,12 +36,12 @@ MISTAKES_SHOWN = 3
     "more_seeds",
     type=click.IntRange(min=0),
     multiple=True,
-    help="Programs must also pass with this seed. Can be repeated.",
+    help="Programs and images must also pass with this seed. Can be repeated.",
 )
 @click.option(
     "--seeds",
     metavar="COUNT|RANGES",
-    help="Programs must also pass with these seeds. Give a count (starting at 0), or ranges such as 1-20 or"
+    help="They must also pass with these seeds. Give a count (starting at 0), or ranges such as 1-20 or"
     " 3,7,20-25.",
 )
 @click.option("--any-name", is_flag=True, help="Accept any name that a student gave to `lab start --as`.")
@@ -91,8 +91,12 @@ def command(lab: str, submissions: Path | None, autograder: Path | None, **optio
         options["more_seeds"] += tuple(parse_seeds_option(seeds, 0, limit=GRADE_SEEDS_MAX))
     run_options = {key: options.pop(key) for key in ("jobs", "on", "insecure", "as_json")}
     with convert_lab_errors():
-        classroom = ClassGrader(load(find(lab)), **options)
-        if classroom.file.parse_with_seed(0).cluster is not None and classroom.more_seeds:
+        classroom = ClassGrader(load(source := find(lab)), **options)
+        if classroom.file.parse_with_seed(0).needs_real_programs:
+            for path in (autograder,) if autograder else (submissions, classroom.out):
+                if path and path.resolve().is_relative_to(source.resolve()):
+                    raise click.UsageError(f"the lab's folder reaches each submission's guest: move {path} out of it")
+        if classroom.file.parse_with_seed(0).answer_kind == "commands" and classroom.more_seeds:
             raise click.UsageError("answer.sh works only with its student's seed: leave out --seed, --seeds")
         if autograder is not None:
             write_autograder(classroom.file, _autograder_arguments(classroom), autograder)

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from shoal.course.workplace import StudentLabFolder
 
 
-TEMPLATES = {"commands": "template", "program": "template-program"}
+TEMPLATES = {"commands": "template", "program": "template-program", "image": "template-image"}
 """The folder in labs/ for each kind of lab."""
 
 
@@ -49,7 +49,7 @@ def list_labs(as_json: bool) -> None:
 
     labs = {int(folder.name[:2]): load(folder).parse_with_seed(0) for folder in built_in_labs()}
     rows = [
-        (number, lab.title, lab.max_points, "commands" if lab.cluster else "program", lab.aim)
+        (number, lab.title, lab.max_points, lab.answer_kind, lab.aim)
         for number, lab in sorted(labs.items(), key=lambda item: ORDER.index(item[0]))
     ]
     columns = ("lab", "title", "points", "answer", "aim")
@@ -164,7 +164,7 @@ def _start_or_resume_cluster(place: StudentLabFolder, name: str, *, is_live: boo
         return
     if is_lab_cluster(name):
         click.echo(f"Deleting the earlier lab cluster {name}, with its containers and volumes.", err=True)
-    place.start_cluster(name, is_live=is_live)
+    place.start_cluster(name, is_live=is_live, log=partial(click.echo, err=True))
 
 
 def _make_room_in_console(name: str) -> None:
@@ -183,13 +183,13 @@ def _make_room_in_console(name: str) -> None:
     "--seeds",
     default="1",
     metavar="COUNT|RANGES",
-    help="Check your program with several seeds. Give a count, or ranges such as 1-20 or 3,7,20-25. Your "
+    help="Check your program or image with several seeds. Give a count, or ranges such as 1-20 or 3,7,20-25. Your "
     "own seed is always included.",
 )
 @name_option
 @json_option
 def check(seeds: str, name: str, as_json: bool) -> int:
-    """Check your cluster or your program, and show the reason for each lost point.
+    """Check your cluster, program or image, and explain each lost point.
 
     Exit code 0: you have all points. 1: a check fails. 3: no check fails, but a check is undecided.
     """
@@ -197,7 +197,7 @@ def check(seeds: str, name: str, as_json: bool) -> int:
 
     with convert_lab_errors("checking"):
         place = lab_folder_to_run()
-        has_cluster = place.parsed_lab.cluster is not None
+        has_cluster = place.parsed_lab.answer_kind == "commands"
         chosen = dict.fromkeys(
             [place.student_seed, *parse_seeds_option(seeds, place.student_seed, limit=GRADE_SEEDS_MAX)]
         )
@@ -211,7 +211,7 @@ def check(seeds: str, name: str, as_json: bool) -> int:
         )
     print_grade(result, as_json=as_json)
     if not result.passed:
-        if result.verdict.findings:
+        if result.verdict.findings and place.parsed_lab.hints:
             print_next_step(suggested_command("lab hint"))
     elif has_cluster:
         print_next_step(suggested_command("lab run", name), "it grades answer.sh, as your teacher does")
@@ -255,7 +255,7 @@ def new(folder: Path, like: str, kind: str | None) -> None:
     if like and kind:
         raise click.UsageError("a copy has the kind of its lab: leave out --kind or --like")
     if not (like or kind) and sys.stdin.isatty():
-        question = "Do students answer with docker commands, or with a program?"
+        question = "Do students answer with docker commands, a program, or the Dockerfile of an image?"
         kind = click.prompt(question, type=click.Choice(tuple(TEMPLATES)), default="commands", err=True)
     with convert_lab_errors():
         source = find(like) if like else LABS / TEMPLATES[kind or "commands"]

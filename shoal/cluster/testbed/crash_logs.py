@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import datetime
@@ -16,7 +16,6 @@ from shoal.node.edge.telemetry.log_lines import read
 from shoal.scenario.worlds.crashes import NodeCrashCollector
 
 REPLACED = "image.replaced"
-MISSING_IMAGES_MAX = 100
 
 
 class NodeCrashLogScanner:
@@ -44,8 +43,8 @@ class NodeCrashLogScanner:
         """An error message if the cluster's disk was ever full, so that writes failed; otherwise ""."""
         self.stand_ins: dict[tuple[str, str], str] = {}
         """A message for each (node, image) where a built-in image is used instead, even from earlier runs."""
-        self.missing_images: dict[str, None] = {}
-        """The images that a node has needed while no registry was reachable."""
+        self.listeners: list[Callable[[Mapping[str, str]], None]] = []
+        """Callbacks that get the fields of each new log record."""
         if not is_new:
             for node in self._hosts:
                 for line in self._read_new_lines(node):
@@ -65,6 +64,8 @@ class NodeCrashLogScanner:
                     at = datetime.fromisoformat(fields["timestamp"]).timestamp() + host.clock.wall_offset_s()
                     self._crashes.record_event(at, node, fields["event"], fields)
                     self._record_trouble(node, fields)
+                    for listener in self.listeners:
+                        listener(fields)
 
     def accept_stand_ins(self, images: Collection[str]) -> None:
         """Forget the failed pulls of these images so far, because the run accepts their imitations."""
@@ -90,8 +91,6 @@ class NodeCrashLogScanner:
             self.troubles[f"on {node}, {fields['change']}"] = None
         elif fields["event"] == "container.hit_limitation":
             self.troubles[f"this machine has hindered {fields['name']}: {fields['limitation']}"] = None
-        elif fields["event"] == "image.missing" and len(self.missing_images) < MISSING_IMAGES_MAX:
-            self.missing_images[fields["image"]] = None
         elif fields["event"] == REPLACED:
             self.stand_ins[node, fields["image"]] = message = (
                 f"{node} has a built-in image in the place of {fields['image']}, which was not pulled: "

@@ -22,6 +22,8 @@ TOO_LONG = f"it takes more than {VIRTUAL_S_MAX:g} virtual seconds"
 PROCESSES_MAX = 128
 OUTPUT_BYTES_MAX = 1 << 20
 ERROR_LINES, ERROR_LINE_CHARACTERS = 5, 300
+BUILDER_NOTICE = re.compile(rb"DEPRECATED: The legacy builder .*\n(?: .*\n)*\n?")
+"""What docker prints before each build without BuildKit, which is Shoal's choice and not the student's."""
 NON_ERROR_PREFIXES = ("WARNING: ", "Run 'docker", " Container ", " Network ", " Volume ")
 """Prefixes that docker and Compose give to stderr lines that are not errors."""
 COMPOSE = "docker-compose"
@@ -151,7 +153,7 @@ class ScriptMonitor:
 
     def notes_for_student(self, warnings: Collection[str] = ()) -> list[str]:
         """Return the first error lines, except the cluster's ``warnings``, and why it was stopped."""
-        lines = dict.fromkeys(self._errors.decode(errors="replace").splitlines())
+        lines = dict.fromkeys(BUILDER_NOTICE.sub(b"", self._errors).decode(errors="replace").splitlines())
         errors = [
             line
             for line in lines

@@ -25,7 +25,7 @@ from shoal.cluster.ownership import reserve_temporary_cluster_name
 from shoal.cluster.record import require_running_cluster
 from shoal.cluster.testbed.compose.runner import build_images
 from shoal.cluster.testbed.images.copies import layer_stores_folder
-from shoal.cluster.testbed.images.hosts import HostImages
+from shoal.cluster.testbed.images.hosts import HostImages, ImageTransferFailed
 from shoal.cluster.testbed.images.stand_ins import describe_stand_in, stand_in_for
 from shoal.cluster.testbed.images.supply import ImageSupplier
 from shoal.cluster.testbed.images.wanted import WantedImage, is_built_in_image, is_wanted, used_images
@@ -183,6 +183,28 @@ def collect_scenario_images(
                 unpacker = _ImageUnpacker(engine, identity, boot, progress)
                 _pack_and_add_image(images, name, unpacker, pulled, is_built=identity in built)
         delete_archives_of_deleted_layers(layer_stores_folder())
+    return images
+
+
+def collect_original_image(
+    name: str, boot: Callable[[], BootConfig], progress: Progress
+) -> ScenarioImageArchives:
+    """Take one image from the user's engine or its registry, and pack its layers for the guest.
+
+    A built-in image never stands in for it. Raises Unsupported, NodeError, GuestExitedEarly.
+    """
+    images = ScenarioImageArchives(built_in=set())
+    with _cluster_docker_socket(Scenario(title="images"), "") as socket:
+        host = HostImages(socket)
+        wanted = WantedImage(name, prefers_original=True)
+        ImageSupplier([wanted], {"node-1": host}, progress.log, local_images=True).prepare()
+        try:
+            if host.find_id(name) in catalogue.built_in_image_records():
+                host.pull(name)
+            unpacker = _ImageUnpacker(host.engine, host.find_id(name) or "", boot, progress)
+        except (ImageTransferFailed, EngineApiError) as error:
+            raise Unsupported(f"the image {name} is not available: {error}") from None
+        _pack_and_add_image(images, name, unpacker, set(), is_built=False)
     return images
 
 

@@ -14,6 +14,8 @@ from shoal.scenario.docker.set_up import run_setup_commands, set_up
 from shoal.scenario.observers.expectations import FailedProbe
 from shoal.scenario.play.background import is_background_step
 from shoal.scenario.play.run import Run
+from shoal.scenario.ready.preparation import prepare_stores
+from shoal.scenario.results.result import SET_UP
 from shoal.scenario.schema import model
 from shoal.scenario.schema.descriptions import describe_step
 from shoal.scenario.schema.roles import roles_of
@@ -39,13 +41,14 @@ async def execute_steps_and_judge(
     scenario: model.Scenario,
     testbed: Testbed,
     on_failed_probe: Callable[[FailedProbe], None] = lambda probe: None,
+    seed: int = 0,
 ) -> Verdict:
     """Execute the steps of a scenario until one fails, with its traffic in the background.
 
     A step starts after the previous one has finished, and not before its time, which counts from this call.
     Faults stay active after the last step, but timed kills and pauses are undone.
     """
-    is_whole = await _play_and_clean_up(run := Run(scenario, testbed))
+    is_whole = await _play_and_clean_up(run := Run(scenario, testbed, seed))
     if not is_whole and (probe := run.executor.expectations.failed_probe):
         on_failed_probe(probe)
     # The student decides where containers and routes are, so a right answer can avoid a lab's fault.
@@ -54,6 +57,8 @@ async def execute_steps_and_judge(
 
 async def _play_and_clean_up(run: Run) -> bool:
     try:
+        if not await _prepare_ready_clients(run):
+            return False
         await run.start_observers_and_traffic(shares_cluster=True)
         steps = (
             each for step in run.scenario.timeline for each in steps_for_hosts(step, run.testbed.topology)
@@ -72,6 +77,18 @@ async def _play_and_clean_up(run: Run) -> bool:
     if run.crash is not None:
         raise run.crash
     return is_whole
+
+
+async def _prepare_ready_clients(run: Run) -> bool:
+    """Wait until the stores of ready clients answer, so that no fault hits them earlier. Return if they do."""
+    if any(spec.system for spec in run.scenario.traffic):
+        await run.docker.discover_containers()
+        try:
+            await prepare_stores(run.scenario.traffic, run.testbed, run.docker)
+        except StepFailed as error:
+            run.log.fail_run("step", SET_UP, str(error), error.facts)
+            return False
+    return True
 
 
 async def _execute_in_order(run: Run, scenario: model.Scenario) -> bool:

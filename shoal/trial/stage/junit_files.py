@@ -14,7 +14,8 @@ from pathlib import Path, PurePath
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.schema.exec_step import ExecStep
-from shoal.trial.stage.runner_report import ReportedCase, RunnerReport, parse_junit, summarize_cases
+from shoal.report.junit_cases import ReportedCase, parse_junit
+from shoal.trial.stage.runner_report import RunnerReport, summarize_cases
 
 BYTES_MAX = 16 << 20
 """The limit for all files of one run."""

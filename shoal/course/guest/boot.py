@@ -1,0 +1,160 @@
+"""Gathers all that the guest of a submission sees: Shoal, docker, /usr, and the lab's images and packages."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import shutil
+import threading
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import lru_cache
+from pathlib import Path
+
+from shoal.advice.packages import install_command
+from shoal.course.guest import packages
+from shoal.course.guest.images import LabImage, fetch_lab_images, images_for_submission
+from shoal.course.guest.messages import SYSTEM_PYTHON, GuestSetup
+from shoal.course.lab import Lab
+from shoal.course.lab_files import requirements_of
+from shoal.course.load import FILE, LabFile
+from shoal.course.script.shell import docker_programs, mentions
+from shoal.guest.archives import system
+from shoal.guest.archives.built_in import pack_built_in_images, pack_owned_folders
+from shoal.guest.archives.cpio import CachedArchive
+from shoal.guest.kernel.build import find_or_build_kernel
+from shoal.guest.machine import BootConfig
+from shoal.guest.messages import Image
+from shoal.guest.modes import detect_jail_method
+from shoal.guest.progress import Progress
+from shoal.linux import jail
+from shoal.machine.architecture import why_no_guest_kernel
+from shoal.node.edge.builtin_images.programs import find_init_program
+from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
+from shoal.node.edge.builtin_images.small_images import RECIPES
+from shoal.node.errors import Unavailable
+from shoal.scenario.files.node_settings import has_internet
+
+DATE = 1_767_225_600
+"""1 January 2026, as in a simulation."""
+BASIC_IMAGES = ("alpine", "host")
+"""Checks run alpine. "host" brings the parts of /etc that the programs in /usr need."""
+_fetching = threading.Lock()
+
+
+@dataclass(frozen=True, slots=True)
+class LabSupplies:
+    """The images and packages of a lab, in the cache."""
+
+    images: tuple[LabImage, ...] = ()
+    archives: tuple[CachedArchive, ...] = ()
+    """The wheels, and the Python of the tests."""
+
+    @property
+    def digest(self) -> str:
+        """A hash of their contents, so that a class is graded again after one of them has changed."""
+        parts = [image.document for image in self.images] + [part.digest.encode() for part in self.archives]
+        return hashlib.sha256(b"".join(parts)).hexdigest() if parts else ""
+
+
+def fetch_supplies(file: LabFile) -> LabSupplies:
+    """Return a lab's images and packages. Only the first call for a lab needs its registries.
+
+    Raises LabError, NodeError.
+    """
+    with _fetching:  # the threads of one class share the answer, and its warnings
+        return _fetch_supplies(file)
+
+
+@lru_cache(8)
+def _fetch_supplies(file: LabFile) -> LabSupplies:
+    lab, progress, files = file.parse_with_seed(0), Progress(), dict(file.files)
+    images = fetch_lab_images(lab.images, lambda: _boot_without_images(progress), progress) if lab.images else []
+    allowed = requirements_of(lab.packages, files)
+    archives, wheels = [], None
+    if allowed:
+        targets = {packages.OWN_PYTHON, *_system_python(), *(found for image in images for found in image.pythons)}
+        wheels = packages.fetch_wheels(allowed, targets, progress)
+        archives.append(packages.pack_wheels(wheels))
+    if lab.tests is not None:
+        needed = allowed
+        if lab.tests.packages is not None and (needed := requirements_of(lab.tests.packages, files)):
+            wheels = packages.fetch_wheels(needed, [packages.OWN_PYTHON], progress)
+        archives.append(packages.pack_tests_python(needed, wheels))
+    return LabSupplies(tuple(images), tuple(archives))
+
+
+def _system_python() -> Iterator[packages.PythonTarget]:
+    if found := re.fullmatch(r"python3\.(\d+)", Path(SYSTEM_PYTHON).resolve().name):
+        yield packages.PythonTarget(int(found[1]))
+
+
+def _boot_without_images(progress: Progress) -> BootConfig:
+    kernel = find_or_build_kernel(progress, downloads=has_internet())
+    return BootConfig(kernel, [archive.path for archive in system.pack_system_archives(progress).values()])
+
+
+def prepare_boot(
+    file: LabFile, lab: Lab, folder: str, files: Mapping[str, bytes], *, trusts: bool
+) -> tuple[BootConfig, GuestSetup]:
+    """Prepare a guest for a submission's ``files``, which lie in a folder of the name ``folder``.
+
+    Raises NodeError, with what to install, if real programs cannot run on this machine. Raises LabError if an
+    image or a package of the lab cannot be had.
+    """
+    assert lab.cluster is not None, "a program is graded without a guest"
+    if reason := why_no_guest_kernel():
+        raise Unavailable(
+            f"{reason}: grade it on an x86-64 machine, or start the lab with --live, "
+            "type the answer's commands, and check that cluster"
+        )
+    if (reason := detect_jail_method().reason) and not trusts:
+        raise Unavailable(reason)
+    if not shutil.which("curl"):
+        raise Unavailable(f"the image nginx needs curl: {install_command('curl')}")
+    downloads, bare = has_internet(), _boot_without_images(Progress())
+    supplies = fetch_supplies(file)
+    texts = {**files, **{f"/{path}": content for path, content in file.files}}
+    images = images_for_submission(supplies.images, lab, texts | _test_command_of(lab))
+    texts[f"/{FILE}"] = file.text.encode()
+    bases = {name for image in images for name in image.built_in}
+    archives = [*_pack_images(texts, bases, downloads=downloads), *supplies.archives]
+    programs = docker_programs(texts)
+    try:
+        programs["docker-init"] = find_init_program(IMAGES_CACHE, downloads=downloads)
+    except Unavailable:
+        if mentions(texts, "init"):
+            raise
+    archives += [system.pack_program_archive(name, path) for name, path in programs.items()]
+    layers = {path: None for image in images for path in map(Path, image.archives)}
+    # Neither /opt nor the teacher's Python environment, which built-in images show on a live cluster.
+    shared = [folder for folder in jail.FOLDERS if Path(folder).is_dir() and not Path(folder).is_symlink()]
+    archives += pack_owned_folders(shared)
+    paths = [*bare.archives, *(archive.path for archive in archives), *layers]
+    setup = GuestSetup(
+        lab.cluster,
+        tuple(Image((image.name,), image.document) for image in images),
+        dict(file.files),
+        folder,
+        files,
+        accepts_own_python=not lab.images or "python:built-in" in lab.images,
+    )
+    return BootConfig(bare.kernel, paths, shared, date=DATE), setup
+
+
+def _test_command_of(lab: Lab) -> dict[str, bytes]:
+    # A command that begins with "python" does not mean that image.
+    return {"": lab.tests.command.partition("docker ")[2].encode()} if lab.tests else {}
+
+
+def _pack_images(
+    texts: Mapping[str, bytes], bases: Collection[str], *, downloads: bool
+) -> Iterator[CachedArchive]:
+    """Pack the built-in images. One that no file names is neither downloaded nor missed."""
+    for name in dict.fromkeys((*BASIC_IMAGES, *RECIPES, "nicolaka/netshoot")):
+        if name in (*BASIC_IMAGES, *bases) or mentions(texts, name):
+            yield from pack_built_in_images([name], None, downloads=downloads).archives.values()
+        else:
+            with suppress(Unavailable):
+                yield from pack_built_in_images([name], None, downloads=False).archives.values()

@@ -1,0 +1,48 @@
+"""Sends the grader's requests to a guest, and decodes its untrusted replies."""
+
+from __future__ import annotations
+
+import pickle
+from collections.abc import Sequence
+from typing import TypeVar
+
+import msgspec
+
+from shoal.course.guest.messages import MetGaps
+from shoal.decoding import prepared
+from shoal.guest.machine import GuestExitedEarly, GuestMachine
+from shoal.guest.messages import Data, Serve
+from shoal.guest.missing import has_ended_a_program
+from shoal.scenario.worlds.testbed import Unsupported
+
+MESSAGE_BYTES_MAX = 8 << 20
+Reply = TypeVar("Reply")
+
+
+class GuestFailed(Exception):
+    """A guest has ended early, as it does at its limits. The message says why, for the grade."""
+
+
+def hand_over(machine: GuestMachine, module: str, shared: Sequence[str]) -> None:
+    """Let the function `serve` of ``module`` answer the requests to a guest that has just started."""
+    machine.message_bytes_max = MESSAGE_BYTES_MAX
+    machine.queue_message(Serve(module, tuple(shared)))
+
+
+def ask(machine: GuestMachine, request: object, kind: type[Reply]) -> Reply:
+    """Send a request, and wait for its reply. Raises GuestFailed."""
+    machine.queue_message(Data(pickle.dumps(request)))
+    try:
+        if not isinstance(reply := machine.receive_message(), Data):
+            raise GuestExitedEarly("the guest has sent no result")
+        return msgspec.msgpack.decode(reply.piece, type=prepared(kind))
+    except (GuestExitedEarly, Unsupported, msgspec.DecodeError, UnicodeError, RecursionError) as error:
+        raise GuestFailed(f"with real programs, {error}") from None
+
+
+def describe_gaps(gaps: MetGaps) -> tuple[str, ...]:
+    """Return a sentence for each gap that can have harmed the submission."""
+    return gaps.sentences + tuple(
+        f"the guest kernel lacks {missing.what}, which {missing.program} has asked for"
+        for missing in filter(has_ended_a_program, gaps.kernel_features)
+    )

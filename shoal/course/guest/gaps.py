@@ -1,0 +1,97 @@
+"""Tells from the hosts' log events which gaps of the grader a submission has really met."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+
+from shoal.course.cluster_checks import describe_missing_image
+from shoal.node.errors import InvalidParameter
+from shoal.node.model.reference import ImageReference, parse_image_reference
+from shoal.node.runtime import catalogue
+
+NAMES_MAX = 1000
+"""How many names of each kind are kept."""
+REMEDY = 'the teacher can add it to "{}" in lab.yaml'
+
+
+class GapRecord:
+    """Collects the facts. ``originals`` names the images that the lab has supplied."""
+
+    def __init__(self, originals: Collection[str], *, accepts_own_python: bool) -> None:
+        self._originals = {str(parse_image_reference(name)) for name in originals}
+        self._accepts_own_python = accepts_own_python
+        self._missing_images: dict[str, None] = {}
+        self._build_tags: dict[str, None] = {}
+        self._built_in_bases: dict[str, None] = {}
+        self._missed_names: dict[str, None] = {}
+        self._versioned_images: dict[str, str] = {}
+        """The built-in images that containers have asked for with a version, by the containers' short ids."""
+        self._has_unsupported_build = False
+        self.counts_lookups = True
+        """Whether the names that containers look up are the submission's, and not those of a check."""
+        self.last_build = ""
+        """The outcome of the latest build (node/builder/account.py)."""
+
+    def record_event(self, fields: Mapping[str, object]) -> None:
+        """Take note of one record of a host's log."""
+        match fields["event"]:
+            case "image.missing":
+                _remember(self._missing_images, str(fields["image"]))
+            case "internet.missed" if self.counts_lookups:
+                _remember(self._missed_names, str(fields["name"]))
+            case "build.ended":
+                self.last_build = str(fields["outcome"])
+                self._has_unsupported_build |= self.last_build == "limitation"
+                for tag in str(fields["tags"]).split():
+                    _remember(self._build_tags, tag)
+                # A mistake fails on the original image, too.
+                for base in str(fields["built_in_bases"]).split() if self.last_build != "mistake" else ():
+                    _remember(self._built_in_bases, base)
+            case "container.create" if len(self._versioned_images) < NAMES_MAX:
+                name = _parsed(str(fields["image"]))
+                if name and name.digest_or_tag != "latest" and self._is_imitated(name):
+                    self._versioned_images[str(fields["id"])] = str(name)
+
+    def describe(self, dead_containers: Collection[str], missed_packages: Collection[str]) -> Iterator[str]:
+        """Yield a sentence for each gap. ``dead_containers`` has the ids of those that exited with an error."""
+        # The name of an image that the answer builds is no request to a registry, even if the build fails.
+        missing = [name for name in self._missing_images if name not in self._build_tags]
+        for name in missing:
+            yield f"{describe_missing_image(name)} ({REMEDY.format('images')})"
+        if self._has_unsupported_build and not missing:
+            yield "a build needs BuildKit or a download, which the grader lacks"
+        for name in dict.fromkeys(self._imitations(dead_containers)):
+            yield f"the grader has only an imitation of the image {name} ({REMEDY.format('images')})"
+        for name in missed_packages:
+            yield f"the grader has no fitting version of the package {name} ({REMEDY.format('packages')})"
+        if self._missed_names:
+            yield f"the grader has no internet, and a container has asked for {next(iter(self._missed_names))}"
+
+    def _imitations(self, dead_containers: Collection[str]) -> Iterator[str]:
+        """Yield the imitations that have run the student's own code, or under which a container has died."""
+        for base in self._built_in_bases:
+            if (name := _parsed(base)) and self._is_imitated(name):
+                yield base
+        for short_id, image in self._versioned_images.items():
+            has_died = any(container.startswith(short_id) for container in dead_containers)
+            if has_died or parse_image_reference(image).repository_name == "python":
+                yield image
+
+    def _is_imitated(self, name: ImageReference) -> bool:
+        image = catalogue.find_built_in_image(name.repository_name)
+        is_own = str(name) in self._originals or str(name) in self._build_tags
+        if image is None or is_own or catalogue.can_only_name_built_in_image(name):
+            return False
+        return not (image.name == "python" and name.digest_or_tag == "latest" and self._accepts_own_python)
+
+
+def _parsed(name: str) -> ImageReference | None:
+    try:
+        return parse_image_reference(name)
+    except InvalidParameter:
+        return None  # the log has cut it
+
+
+def _remember(names: dict[str, None], name: str) -> None:
+    if len(names) < NAMES_MAX:
+        names[name] = None

@@ -1,0 +1,56 @@
+"""Defines what the grader and its guest send each other for every kind of lab.
+
+Requests are pickled. Replies never are, because a submission may have taken over the guest.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from shoal.guest.messages import Image, MissingKernelFeature
+from shoal.judge.verdict import Verdict
+from shoal.scenario.schema.model import Scenario
+
+LAB_FOLDER = Path("/lab")
+WHEELS = Path("/shoal/wheels")
+TESTS_PYTHON = Path("/shoal/tests")
+"""The virtual environment of the teacher's tests."""
+SYSTEM_PYTHON = "/usr/bin/python3"
+"""The interpreter of the built-in image python. It lacks Shoal's packages."""
+
+
+@dataclass(frozen=True, slots=True)
+class GuestSetup:
+    """What a guest needs to start a lab's hosts, and to lay out the files of the lab and the submission."""
+
+    cluster: Scenario
+    images: tuple[Image, ...]
+    lab_files: Mapping[str, bytes]
+    folder: str
+    """The name of the student's folder."""
+    files: Mapping[str, bytes]
+    accepts_own_python: bool
+    """Whether the lab means the grader's Python by the image `python` without a version."""
+
+
+@dataclass(frozen=True, slots=True)
+class MetGaps:
+    """What a submission has asked for, and the guest lacks."""
+
+    sentences: tuple[str, ...] = ()
+    kernel_features: tuple[MissingKernelFeature, ...] = ()
+    """Only the machine outside can tell whether a real kernel would have had them."""
+
+
+@dataclass(frozen=True, slots=True)
+class Checked:
+    """The reply to a condition."""
+
+    verdict: Verdict
+    gaps: MetGaps
+    look: str = ""
+    why: str = ""
+    log: tuple[str, ...] = ()
+    """The last lines of the containers, for a replay."""

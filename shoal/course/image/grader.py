@@ -1,0 +1,162 @@
+"""Builds a submission's images in a guest, and checks one condition after another on them."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Callable, Mapping
+from functools import cached_property
+from threading import Event
+from typing import TypeVar
+
+from shoal.course.cluster_checks import outcome_given_gaps
+from shoal.course.grade import ConditionOutcome, failed_condition_verdict
+from shoal.course.guest import channel
+from shoal.course.guest.messages import Checked, GuestSetup, MetGaps
+from shoal.course.image.messages import BuildImages, Built, PlayCondition, RunTests, TestsEnded
+from shoal.course.image.test_results import verdict_for_test
+from shoal.course.lab import WHOLE_COMMAND, Condition, Lab
+from shoal.course.tries import DrawnCondition
+from shoal.guest.machine import BootConfig, GuestMachine
+from shoal.guest.messages import Play
+from shoal.guest.snapshots import max_snapshots_fitting_in_memory
+from shoal.judge.verdict import Verdict
+from shoal.scenario.schema.model import Scenario
+
+NOT_BUILT = "Your image cannot be built."
+Reply = TypeVar("Reply")
+
+
+class ImageGrader:
+    """The guest of one submission. It boots on first use, and must be closed.
+
+    ``gaps`` are those that are known beforehand. ``show`` gets the output of the build and the tests.
+    """
+
+    def __init__(
+        self,
+        lab: Lab,
+        guest: tuple[BootConfig, GuestSetup],
+        gaps: tuple[str, ...] = (),
+        stop: Event | None = None,
+        show: Callable[[bytes], None] = lambda output: None,
+    ) -> None:
+        self._lab, (self._boot, self._setup), self._gaps, self._stop, self._show = lab, guest, gaps, stop, show
+        self._machine: GuestMachine | None = None
+        self._has_shown_build_log = False
+        self.remark = ""
+        """What the teacher should look at."""
+        self.last_log: tuple[str, ...] = ()
+        """The last lines of the containers in the latest try."""
+
+    def close(self) -> None:
+        """End the guest."""
+        if self._machine is not None:
+            self._machine.close()
+            self._machine = None
+
+    def check_condition(self, cluster: Scenario, condition: Condition) -> ConditionOutcome:
+        """Return the outcome of a test, or play a condition on new containers of ``cluster``."""
+        built = self._built
+        if isinstance(built, channel.GuestFailed):
+            return ConditionOutcome(Verdict(undecided=(str(built),)))
+        if built.failure:
+            # One copy of the log is enough for the student.
+            seen, self._has_shown_build_log = "" if self._has_shown_build_log else built.failure, True
+            verdict = failed_condition_verdict(seen or "the build has failed")
+            return self._outcome(verdict, NOT_BUILT, built.gaps, built.troubles)
+        if condition.test:
+            return self._outcome_of_test(condition)
+        assert isinstance(condition, DrawnCondition), "tries.py gives each try its seed"
+        try:
+            checked = self._play(PlayCondition(cluster, condition), condition.seed, Checked)
+        except channel.GuestFailed as error:
+            return ConditionOutcome(Verdict(undecided=(str(error),)))
+        self.last_log = checked.log
+        return self._outcome(checked.verdict, checked.why, checked.gaps, (), condition)
+
+    def _outcome_of_test(self, condition: Condition) -> ConditionOutcome:
+        ended = self._tests_ended
+        if isinstance(ended, channel.GuestFailed):
+            return ConditionOutcome(Verdict(undecided=(str(ended),)))
+        verdict = verdict_for_test(condition.test, ended.cases, ended.problem)
+        subject = "The test command" if condition.test == WHOLE_COMMAND else f"The test {condition.test}"
+        why = "" if condition.why else f"{subject} must pass."
+        return self._outcome(verdict, why, ended.gaps, ended.troubles, condition)
+
+    def _outcome(
+        self,
+        verdict: Verdict,
+        why: str,
+        met: MetGaps,
+        troubles: tuple[str, ...],
+        condition: Condition | None = None,
+    ) -> ConditionOutcome:
+        """Return an outcome in which no failure counts that a gap or Shoal's own trouble may explain."""
+        if troubles:
+            return ConditionOutcome(Verdict(undecided=troubles))
+        gaps = (*channel.describe_gaps(met), *self._gaps) if verdict.findings else ()
+        explained = Condition(why=why) if why or condition is None else condition
+        return outcome_given_gaps(gaps, explained, verdict)._replace(why=why)
+
+    @cached_property
+    def _built(self) -> Built | channel.GuestFailed:
+        for image in self._lab.submitted_images:
+            if posixpath.normpath(image.dockerfile) not in self._setup.files:
+                return Built(b"", f"the submission has no file {image.dockerfile}")
+        try:
+            built = self._boot_and_build()
+        except channel.GuestFailed as error:
+            self.close()
+            return error
+        self._show(built.log)
+        return built
+
+    @cached_property
+    def _tests_ended(self) -> TestsEnded | channel.GuestFailed:
+        assert self._lab.tests is not None, "the loader refuses a test without a command"
+        count = sum(bool(condition.test) for condition in self._lab.all_check_conditions())
+        request = RunTests(self._lab.tests, _files_of_tests(self._lab, self._setup.lab_files), count)
+        try:
+            # The seed 0 stalls no threads, so all students' programs run as on an idle machine.
+            ended = self._play(request, 0, TestsEnded)
+        except channel.GuestFailed as error:
+            return error
+        self._show(ended.output)
+        if ended.submitted_files_run:
+            names = ", ".join(ended.submitted_files_run[:5])
+            self.remark = f"The tests have run the submission's own {names}, which could forge their results."
+        return ended
+
+    def _boot_and_build(self) -> Built:
+        has_tries = any(not (condition.test or condition.fact) for condition in self._lab.all_check_conditions())
+        takes_snapshot = has_tries and max_snapshots_fitting_in_memory(self._boot) > 0
+        self._machine = machine = GuestMachine(self._boot, takes_snapshot=takes_snapshot, cancelled=self._stop)
+        machine.start()
+        channel.hand_over(machine, f"{__package__}.in_guest", self._boot.shared)
+        return channel.ask(machine, BuildImages(self._setup, self._lab.submitted_images), Built)
+
+    def _play(self, request: RunTests | PlayCondition, seed: int, kind: type[Reply]) -> Reply:
+        """Play a request on the freshly built images. A new guest gives the same run as the snapshot."""
+        try:
+            if self._machine is None:
+                self._boot_and_build()
+            assert self._machine is not None
+            self._machine.queue_play_request(Play("", seed=seed), self._stop)
+            reply = channel.ask(self._machine, request, kind)
+        except channel.GuestFailed:
+            self.close()
+            raise
+        if not self._machine.takes_snapshot:
+            self.close()
+        return reply
+
+
+def _files_of_tests(lab: Lab, files: Mapping[str, bytes]) -> tuple[str, ...]:
+    """Return the lab's files, except those that would replace the student's own answer.
+
+    Many submissions have a requirements.txt, as the lab may have, and the tests may build them again.
+    """
+    assert lab.tests is not None
+    lists = [name for name in (lab.packages, lab.tests.packages) if isinstance(name, str)]
+    students = {*lists, *(image.dockerfile for image in lab.submitted_images)}
+    return tuple(name for name in files if name not in map(posixpath.normpath, students))

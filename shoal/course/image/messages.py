@@ -1,0 +1,64 @@
+"""Defines the requests to the guest of a Dockerfile, and its replies."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from shoal.course.guest.messages import GuestSetup, MetGaps
+from shoal.course.image.test_results import TestCase
+from shoal.course.lab import Condition, LabTests, SubmittedImage
+from shoal.scenario.schema.model import Scenario
+
+
+@dataclass(frozen=True, slots=True)
+class BuildImages:
+    """Asks for the lab's hosts, and the submission's images on each. Later requests start from that state."""
+
+    setup: GuestSetup
+    images: tuple[SubmittedImage, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Built:
+    """The reply to BuildImages."""
+
+    log: bytes
+    failure: str = ""
+    """How a build has failed, with the end of its log; "" if all images are built."""
+    gaps: MetGaps = MetGaps()  # noqa: RUF009 - it is frozen
+    troubles: tuple[str, ...] = ()
+    """Failures of Shoal's own hosts."""
+
+
+@dataclass(frozen=True, slots=True)
+class RunTests:
+    """Asks for a run of the teacher's command."""
+
+    tests: LabTests
+    files: tuple[str, ...]
+    """The lab's files that are copied into the submission's folder first."""
+    count: int
+    """How many tests give points."""
+
+
+@dataclass(frozen=True, slots=True)
+class TestsEnded:
+    """The reply to RunTests."""
+
+    output: bytes
+    cases: tuple[TestCase, ...]
+    """The reported tests, and a case for the whole command."""
+    problem: str
+    """Why tests may be missing."""
+    submitted_files_run: tuple[str, ...]
+    """The student's files that the tests' Python has executed."""
+    gaps: MetGaps
+    troubles: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class PlayCondition:
+    """Asks for the containers of ``cluster``, and a condition on them. The reply is Checked."""
+
+    cluster: Scenario
+    condition: Condition

@@ -1,0 +1,47 @@
+"""Reports the tests of pytest to the grader. PYTEST_PLUGINS names this module."""
+
+from __future__ import annotations
+
+import os
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from shoal.course.image.reporters import shoal_reporter
+else:
+    import shoal_reporter
+
+# A worker of pytest-xdist and its controller both see each test.
+_IS_WORKER = "PYTEST_XDIST_WORKER" in os.environ
+
+
+def _name_of(node_id: str) -> str:
+    """Return "tests.test_store.TestPut.test_key[a/b]" for "tests/test_store.py::TestPut::test_key[a/b]"."""
+    file, _, rest = node_id.partition("::")
+    names, bracket, parameters = rest.partition("[")
+    return f"{file.removesuffix('.py').replace('/', '.')}.{names.replace('::', '.')}{bracket}{parameters}"
+
+
+def pytest_collection_finish(session: Any) -> None:
+    for item in session.items:
+        shoal_reporter.report("plan", _name_of(item.nodeid))
+
+
+def pytest_runtest_protocol(item: Any) -> None:
+    shoal_reporter.begin_test(_name_of(item.nodeid))
+
+
+def pytest_runtest_logreport(report: Any) -> None:
+    if _IS_WORKER:
+        return
+    name = _name_of(report.nodeid)
+    if report.failed:
+        shoal_reporter.report("fail", name)
+    elif report.skipped and not hasattr(report, "wasxfail"):
+        shoal_reporter.report("skip", name, report.longrepr[2])
+    if report.when == "teardown":
+        shoal_reporter.report("end", name)
+
+
+def pytest_exception_interact(node: Any, call: Any) -> None:
+    if call.when != "collect":
+        shoal_reporter.report("fail", _name_of(node.nodeid), shoal_reporter.describe_error(call.excinfo.value))

@@ -1,0 +1,181 @@
+"""Runs in the guest: runs the teacher's test command in the submission's folder, and collects its results."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import math
+import os
+import shutil
+import signal
+from contextlib import suppress
+from pathlib import Path, PurePosixPath
+
+import msgspec
+
+from shoal.course.dead_containers import Death, describe_deaths, find_deaths
+from shoal.course.guest.inside import LabGuest, give_to_student
+from shoal.course.guest.messages import LAB_FOLDER, TESTS_PYTHON
+from shoal.course.image.messages import RunTests, TestsEnded
+from shoal.course.image.reporters.shoal_reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
+from shoal.course.image.student_commands import CommandEnded, environment_for, run_as_student
+from shoal.course.image.test_results import CASES_MAX, TestCase, TestRecord
+from shoal.course.lab import WHOLE_COMMAND
+from shoal.decoding import prepared
+from shoal.report.junit_cases import parse_junit
+
+PIPE, SUBMITTED = Path("/run/test-reports"), Path("/run/submitted-files.json")
+PYTEST_SETTINGS = ("conftest.py", "pytest.ini", ".pytest.ini", "pytest.toml", ".pytest.toml")
+"""The files of a submission that would change how the teacher's pytest runs."""
+JUNIT_BYTES_MAX = 16 << 20
+OUTPUT_LINES = 12
+
+
+class _Report(msgspec.Struct):
+    event: str
+    test: str
+    message: str
+
+
+class TestCommand:
+    """One run of the teacher's command."""
+
+    def __init__(self, guest: LabGuest, request: RunTests) -> None:
+        self._guest, self._request, self._tests = guest, request, request.tests
+        self._record = TestRecord()
+        self._files_run: dict[str, None] = {}
+        self._unread = b""
+        self._has_progressed = asyncio.Event()
+        self._running_pids: dict[str, int] = {}
+        """The process of each running test that can be interrupted."""
+
+    async def run(self) -> TestsEnded:
+        """Run the command, and return how each test has ended."""
+        guest, loop = self._guest, asyncio.get_running_loop()
+        self._add_lab_files()
+        os.mkfifo(PIPE)
+        PIPE.chmod(0o622)
+        pipe = os.open(PIPE, os.O_RDWR | os.O_NONBLOCK)  # as a writer too, it never sees an end
+        loop.add_reader(pipe, self._read_reports, pipe)
+        command = "/bin/bash", "-c", self._tests.command
+        ended = await run_as_student(command, guest.folder, self._environment(), self._end_slow_tests())
+        loop.remove_reader(pipe)
+        self._read_reports(pipe)
+        problem = self._read_junit_files() if self._tests.junit else ""
+        cases = [*self._record.cases.values(), self._case_of_command(ended)]
+        deaths = find_deaths(await guest.testbed.read_container_output(others=True))
+        for case in cases:
+            if case.outcome == "failed":
+                case.message = "\n".join([case.message, *describe_deaths(_deaths_around(case, deaths))])
+        crashes = guest.testbed.collect_new_node_crashes()
+        return TestsEnded(
+            ended.output,
+            tuple(cases),
+            problem or self._describe_end(ended),
+            tuple(self._files_run),
+            await guest.met_gaps(with_kernel=any(death.exit.is_error for death in deaths)),
+            (*(finding.sentence for finding in crashes.findings), *crashes.undecided),
+        )
+
+    def _add_lab_files(self) -> None:
+        """Copy the lab's files over the submission, and remove what could pass for their results."""
+        folder, submitted = self._guest.folder, dict(self._guest.setup.files)
+        for name in list(submitted):
+            if PurePosixPath(name).name in PYTEST_SETTINGS:
+                (folder / name).unlink()
+        for name in self._request.files:
+            for path in (folder / name, *(folder / above for above in PurePosixPath(name).parents)):
+                if path.is_file():  # a folder of the lab may have the name of a submitted file
+                    path.unlink()
+            shutil.rmtree(folder / name, ignore_errors=True)
+            (folder / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(LAB_FOLDER / name, folder / name)
+            submitted.pop(name, None)
+        for path in self._junit_files():
+            path.unlink()
+        give_to_student(folder)
+        SUBMITTED.write_text(json.dumps([str(folder / name) for name in submitted]))
+
+    def _environment(self) -> dict[str, str]:
+        environment = environment_for(self._guest.testbed.node_names()[0])
+        return environment | {
+            "PATH": f"{TESTS_PYTHON}/bin:{environment['PATH']}",
+            "LD_LIBRARY_PATH": os.environ["LD_LIBRARY_PATH"],
+            "PYTHONUNBUFFERED": "1",
+            "PYTEST_PLUGINS": "shoal_pytest_reporter",
+            PIPE_VARIABLE: str(PIPE),
+            SUBMITTED_VARIABLE: str(SUBMITTED),
+        }
+
+    def _read_reports(self, pipe: int) -> None:
+        with suppress(BlockingIOError):
+            self._unread += os.read(pipe, 1 << 20)
+        *lines, self._unread = self._unread.split(b"\n")
+        for line in lines:
+            report = msgspec.json.decode(line, type=prepared(_Report))
+            if report.event == "ran":
+                self._files_run[os.path.relpath(report.message, self._guest.folder)] = None
+                continue
+            if report.event == "start" and report.message:
+                self._running_pids[report.test] = int(report.message)
+            elif report.event == "end":
+                self._running_pids.pop(report.test, None)
+            self._record.record(report.event, report.test, report.message, self._guest.testbed.now())
+            self._has_progressed.set()
+
+    async def _end_slow_tests(self) -> None:
+        """Interrupt each test that reaches the timeout, and return when the command makes no progress."""
+        limit_s = float(self._tests.timeout)
+        while True:
+            # A command that reports nothing on its way gets the time of all its tests.
+            wait_s = limit_s if self._record.cases else limit_s * self._request.count
+            try:
+                await asyncio.wait_for(self._has_progressed.wait(), wait_s)
+            except TimeoutError:
+                self._record.fail_running_tests(f"it has not ended within {limit_s:g} s")
+                if not self._running_pids:
+                    return
+                while self._running_pids:
+                    with suppress(ProcessLookupError):
+                        os.kill(self._running_pids.popitem()[1], signal.SIGUSR1)
+            self._has_progressed.clear()
+
+    def _junit_files(self) -> list[Path]:
+        paths = self._guest.folder.glob(self._tests.junit) if self._tests.junit else ()
+        return sorted(path for path in paths if path.is_file())
+
+    def _read_junit_files(self) -> str:
+        """Replace the reported tests by those of the JUnit files. Return why they cannot be read, or ""."""
+        files, self._record = self._junit_files(), TestRecord()
+        if sum(file.stat().st_size for file in files) > JUNIT_BYTES_MAX:
+            return f"Its JUnit files have more than {JUNIT_BYTES_MAX >> 20} MiB."
+        for file in files:
+            try:
+                if (cases := parse_junit(file.read_bytes())) is None:
+                    raise ValueError("it is not JUnit XML")
+            except ValueError as error:
+                self._record = TestRecord()
+                return f"{file.name} cannot be read, because {error}."
+            for case in cases[:CASES_MAX]:
+                events = {"passed": (), "failed": ("fail",), "skipped": ("skip",)}[case.outcome]
+                for event in ("start", *events, "end"):
+                    self._record.record(event, ".".join(case.path), case.message[:1000], 0.0)
+        for recorded in self._record.cases.values():
+            recorded.ended = None  # JUnit has no times
+        return ""
+
+    def _case_of_command(self, ended: CommandEnded) -> TestCase:
+        return TestCase(WHOLE_COMMAND, "passed" if ended.code == 0 else "failed", self._describe_end(ended))
+
+    def _describe_end(self, ended: CommandEnded) -> str:
+        how = "was stopped at its timeout" if ended.code is None else f"has exited with code {ended.code}"
+        lines = ended.last_lines(OUTPUT_LINES)
+        return f"The command {how}. Its last lines:\n{lines}" if lines else f"The command {how}, without output."
+
+
+def _deaths_around(case: TestCase, deaths: list[Death]) -> list[Death]:
+    """Return the deaths during a test, or else the errors before it. Tests also run containers that just end."""
+    ended = math.inf if case.ended is None else case.ended
+    during = [death for death in deaths if case.began <= death.exit.at <= ended]
+    errors = [death for death in deaths if death.exit.is_error and death.exit.at <= ended]
+    return [death for death in during if death.exit.is_error] or during or errors
