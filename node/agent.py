@@ -316,7 +316,16 @@ class Agent:
         find = self.controller.find
         self.volumes = volumes = Volumes(self.own, runtimes, self.events, clock, rng, self.config)
         self.supervisor = ContainerSupervisor(
-            records, instances, sandboxes, volumes, self.events, clock, rng, self.tasks, self.telemetry, self.config.container_environment
+            records,
+            instances,
+            sandboxes,
+            volumes,
+            self.events,
+            clock,
+            rng,
+            self.tasks,
+            self.telemetry,
+            self.config.container_environment,
         )
         self.images = Images(self.own, deps.content, self.events)
         self.transfers = ImageTransferManager(self.images, deps.content, None, self.telemetry)
@@ -327,7 +336,13 @@ class Agent:
         self.containers.access = AccessLimitChecker(records, volumes, next_tasks.tasks_mounting_volume)
         self.programs = ContainerProcessApi(self.instances, self.supervisor)
         self.builder = ImageBuilder(
-            self.images, self.transfers, deps.content, self.containers, self.programs, clock, telemetry=self.telemetry
+            self.images,
+            self.transfers,
+            deps.content,
+            self.containers,
+            self.programs,
+            clock,
+            telemetry=self.telemetry,
         )
         self.execs = ContainerExecManager(
             self.container_records, self.instances, self.supervisor, clock, rng, self.tasks

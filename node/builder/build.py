@@ -37,7 +37,7 @@ from . import settings
 from .account import BuildAccount
 from .context import BuildContext
 from .copying import prepare_copy
-from .dockerfile import UnsupportedInstruction, Instruction, InstructionError, check_flags_supported, parse
+from .dockerfile import Instruction, InstructionError, UnsupportedInstruction, check_flags_supported, parse
 from .running import RunInstructionExecutor
 from .stages import (
     add_position_to_errors,

@@ -103,7 +103,9 @@ class ImageBuilder:
                 self.containers, self.programs, self.content, lease, template, report_progress
             )
             try:
-                image = await DockerfileBuild(options, context, runner, self.transfers, self._now, account).run()
+                image = await DockerfileBuild(
+                    options, context, runner, self.transfers, self._now, account
+                ).run()
             finally:  # a failed build leaves layers too
                 await lease.replace_older_versions(_series_of(options, context))
             await self.images.add(image, options.tags, "create", self.check_names)

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from ..errors import NotFound
 from ..images.content import FilesToCopyIntoImage, Permissions
 from ..model.image import ImageBaseAndLayers
-from .dockerfile import UnsupportedInstruction, Instruction, InstructionError
+from .dockerfile import Instruction, InstructionError, UnsupportedInstruction
 from .settings import absolute_path
 from .step import BuildStepInputs, PreparedBuildStep, parse_file_mode
 from .words import expand_variables_and_quotes

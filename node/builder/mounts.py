@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Mapping, Sequence
 
-from .dockerfile import UnsupportedInstruction, Instruction, InstructionError, parse_boolean_option
+from .dockerfile import Instruction, InstructionError, UnsupportedInstruction, parse_boolean_option
 from .settings import Expand
 
 MOUNT_OPTIONS = {

@@ -30,7 +30,9 @@ LOGGED_NAMES_MAX = 100
 class NoInternetNotifier:
     """Writes a one-line reason to a container's console when its traffic to the outside is refused."""
 
-    def __init__(self, instances: ContainerInstanceRegistry, execs: ContainerExecManager, telemetry: Telemetry) -> None:
+    def __init__(
+        self, instances: ContainerInstanceRegistry, execs: ContainerExecManager, telemetry: Telemetry
+    ) -> None:
         self._instances, self._execs, self._telemetry = instances, execs, telemetry
         self.reason = SIMULATED
         """Why the host has no internet."""

@@ -53,7 +53,14 @@ def replay_check_of_image(
         return
     for play in plays:
         conclusion = [*play["mistakes"], *(f"undecided: {reason}" for reason in play["undecided"])]
-        for title, lines in (("Steps and faults:", play["steps"]), ("The containers' last lines:", play["log"])):
+        for title, lines in (
+            ("Steps and faults:", play["steps"]),
+            ("The containers' last lines:", play["log"]),
+        ):
             if lines:
                 click.echo(escape_control_characters("\n".join([title, *lines, ""])))
-        click.echo(escape_control_characters("\n".join(conclusion or ["The judge finds no wrong answer in this try."])))
+        click.echo(
+            escape_control_characters(
+                "\n".join(conclusion or ["The judge finds no wrong answer in this try."])
+            )
+        )

@@ -49,7 +49,12 @@ seed_option = click.option(
 @name_option
 @json_option
 def run_answer(
-    run: str | None, seed: int | None, in_containers: bool, name: str, as_json: bool, build_kernel: bool = False
+    run: str | None,
+    seed: int | None,
+    in_containers: bool,
+    name: str,
+    as_json: bool,
+    build_kernel: bool = False,
 ) -> int:
     """Run your answer, and show what it prints.
 

@@ -227,7 +227,7 @@ def is_ignored(name: str) -> bool:
 
 
 def is_ignored_in_build(name: str) -> bool:
-    """Return whether a build's context lacks this file or folder. A Dockerfile may copy other hidden files."""
+    """Return whether a build lacks this file or folder. A Dockerfile may copy other hidden files."""
     return name in (*IGNORED, ".git", ".venv", ".DS_Store") or name.startswith("._")
 
 

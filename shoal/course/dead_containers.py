@@ -47,7 +47,9 @@ def describe_deaths(deaths: Sequence[Death]) -> list[str]:
     lines = []
     for alike in list(by_cause.values())[-CAUSES_MAX:]:
         first, names = alike[0], sorted({death.container for death in alike})
-        who = f"The container {names[0]} has" if len(names) == 1 else f"The containers {', '.join(names)} have"
+        who = (
+            f"The container {names[0]} has" if len(names) == 1 else f"The containers {', '.join(names)} have"
+        )
         code = first.exit.code
         how = f"died of {FATAL_SIGNALS[code]}" if code in FATAL_SIGNALS else f"exited with code {code}"
         if first.last_lines:

@@ -26,24 +26,23 @@ from shoal.course.grade import (
     results_with_all_checks_skipped,
     run_lab_checks,
 )
-from shoal.course.lab import Condition, Lab, LabError
-from shoal.course.load import FILE, LabFile
-from shoal.course.program_checks import StudentProgramChecker
 from shoal.course.guest.boot import prepare_boot
 from shoal.course.guest.messages import LAB_FOLDER
 from shoal.course.image.grader import ImageGrader
+from shoal.course.lab import Condition, Lab, LabError
 from shoal.course.lab_files import with_lab_folder
-from shoal.course.tries import with_tries
-from shoal.guest.kernel.build import kernel_cache_entry
-from shoal.guest.kernel.source import KernelSource
+from shoal.course.load import LabFile
+from shoal.course.program_checks import StudentProgramChecker
 from shoal.course.script.guest_cluster import GuestLabCluster
 from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.script.simulated import AnswerScriptRunner
 from shoal.course.student_program import jail_limits, prepare_program_invocation
 from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, parse_key_value_lines
 from shoal.course.submissions import write_files
+from shoal.course.tries import with_tries
+from shoal.guest.kernel.build import kernel_cache_entry
+from shoal.guest.kernel.source import KernelSource
 from shoal.guest.machine import GuestMachine
-from shoal.guest.progress import Progress
 from shoal.machine import timeouts
 from shoal.maelstrom.programs.compiled.builder import BuildError
 from shoal.maelstrom.programs.compiled.languages import COMPILERS

@@ -13,9 +13,9 @@ from shoal.judge.verdict import MaelstromKind
 from shoal.maelstrom import faults, steps
 from shoal.maelstrom.settings import NODES_MAX
 from shoal.node.runtime import catalogue
-from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.chaos_kinds import ScenarioChaos
+from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.model import AnyStep, Scenario
 from shoal.scenario.schema.programs import all_programs
 from shoal.scenario.schema.values import Seconds, Struct, seconds
@@ -124,7 +124,9 @@ class LabTests(Struct, frozen=True, kw_only=True):
 
     command: Annotated[str, Meta(min_length=1)]
     """A line of bash."""
-    points: dict[str, Annotated[int, Meta(ge=0)]] | Annotated[int, Meta(ge=0)] = {}
+    points: dict[str, Annotated[int, Meta(ge=0)]] | Annotated[int, Meta(ge=0)] = msgspec.field(
+        default_factory=dict
+    )
     """The points of each test, or the points for the exit code 0."""
     junit: str = ""
     """The JUnit files that the command writes, as a glob. unittest and pytest need none."""
@@ -148,7 +150,7 @@ class Condition(Struct, frozen=True, kw_only=True):
     steps: tuple[AnyStep, ...] = ()
     traffic: tuple[ScenarioTraffic, ...] = ()
     chaos: tuple[ScenarioChaos, ...] = ()
-    lasts: Seconds = msgspec.field(name="for", default=seconds(0.0))
+    lasts: Seconds = msgspec.field(name="for", default_factory=lambda: Seconds(0.0))
     """How long the traffic and the random faults go on."""
     tries: Annotated[int, Meta(ge=1, le=1000)] = 1
     """How often the condition is played, each time with other random faults."""
@@ -232,7 +234,11 @@ class Lab(Struct, frozen=True, kw_only=True):
             return True
         for program in self.all_programs():
             image = catalogue.find_built_in_image(program.image)
-            if image is None or not image.is_simulated or (program.files and not os.path.isabs(program.files)):
+            if (
+                image is None
+                or not image.is_simulated
+                or (program.files and not os.path.isabs(program.files))
+            ):
                 return True
         return False
 

@@ -33,7 +33,10 @@ def find_cluster_section_errors(lab: Lab) -> Iterator[Problem]:
 
 def find_lab_definition_errors(lab: Lab, functions: Sequence[str]) -> Iterator[Problem]:
     if (lab.cluster is None) == (not lab.runs):
-        yield ("title",), "a lab has either a cluster, for docker commands, or runs, for a program, or a submission"
+        yield (
+            ("title",),
+            "a lab has either a cluster, for docker commands, or runs, for a program, or a submission",
+        )
     if not lab.checks:
         yield ("checks",), "a lab needs checks, or tests with points"
     yield from find_image_lab_errors(lab)

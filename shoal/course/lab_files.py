@@ -93,7 +93,10 @@ def find_missing_file_errors(lab: Lab, files: Mapping[str, bytes]) -> Iterator[P
     of_tests = lab.tests.packages if lab.tests and lab.tests.packages else ()
     for key, packages in ((("packages",), lab.packages), (("tests", "packages"), of_tests)):
         if isinstance(packages, str) and posixpath.normpath(packages) not in files:
-            yield key, f'the lab\'s folder has no file "{packages}": name a requirements file, or write a list'
+            yield (
+                key,
+                f'the lab\'s folder has no file "{packages}": name a requirements file, or write a list',
+            )
             continue
         for line in requirements_of(packages, files):
             if not _REQUIREMENT.fullmatch(line):

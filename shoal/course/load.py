@@ -8,40 +8,36 @@ from __future__ import annotations
 
 import random
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
-from shoal.scenario.schema.model import Scenario
-
 from msgspec.structs import asdict, replace
 
 from shoal.advice.suggestions import suggested_command
+from shoal.course.lab import (
+    WHOLE_COMMAND,
+    Condition,
+    Lab,
+    LabCheck,
+    LabError,
+    LabRunConfig,
+    LabRunConfigWithRules,
+)
 from shoal.course.lab_errors import find_cluster_section_errors, find_lab_definition_errors
 from shoal.course.lab_files import find_missing_file_errors, read_lab_files
-from shoal.course.lab import WHOLE_COMMAND, Condition, LabCheck, Lab, LabError, LabRunConfig, LabRunConfigWithRules
-from shoal.course.reasons import required_feedback_keys
 from shoal.course.rules import RULES, defined_function_names
-from shoal.course.searches import find_search_errors
-from shoal.maelstrom import steps
-from shoal.maelstrom.adversary import POINT_KINDS
-from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.node.text import TextDecodeError, decode_text
 from shoal.scenario.files.load import ScenarioError, convert_and_validate, parse_yaml, raise_first_problem
 from shoal.scenario.files.node_settings import announce_settings
 from shoal.scenario.files.round_trips import TableError
 from shoal.scenario.files.sites import complete_sites, read_table_in
 from shoal.scenario.files.yaml12 import EXPANDED_BYTES_MAX
-from shoal.scenario.invariants.catalogue import KINDS
-from shoal.scenario.schema.programs import node_names
-from shoal.scenario.schema.site_members import takes_sites
+from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.topology import InvalidSites
-from shoal.scenario.validation import limits
-from shoal.scenario.validation import problems as validation
 from shoal.scenario.validation.problems import Problem
-from shoal.scenario.validation.traffic import traffic_problems
 
 LABS = Path(__file__).parents[1] / "labs"
 FILE = "lab.yaml"
@@ -199,7 +195,8 @@ def _checks_of_tests(lab: Lab) -> tuple[LabCheck, ...]:
     if isinstance(points, int):
         return (LabCheck(name="The tests", points=points, conditions=(Condition(test=WHOLE_COMMAND),)),)
     return tuple(
-        LabCheck(name=name, points=worth, conditions=(Condition(test=name),)) for name, worth in points.items()
+        LabCheck(name=name, points=worth, conditions=(Condition(test=name),))
+        for name, worth in points.items()
     )
 
 
@@ -216,7 +213,10 @@ def _at_written_keys(problems: Iterator[Problem], lab: Lab) -> Iterator[Problem]
     for key, reason in problems:
         match key:
             case ("checks", int(number), *rest):
-                yield ("checks", number - implied, *rest) if number >= implied else ("tests", "points"), reason
+                yield (
+                    ("checks", number - implied, *rest) if number >= implied else ("tests", "points"),
+                    reason,
+                )
             case _:
                 yield key, reason
 

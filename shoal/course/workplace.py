@@ -20,17 +20,16 @@ from shoal.cluster.simulated import recording
 from shoal.cluster.simulated.replay import replay
 from shoal.cluster.stored_data import find_resumable_cluster
 from shoal.cluster.stored_options import contradiction
+from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
+from shoal.cluster.testbed.images.wanted import WantedImage
 from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.course.cluster_checks import check_condition_on_cluster, initial_cluster_state
 from shoal.course.archives import UnreadableSubmission
+from shoal.course.cluster_checks import check_condition_on_cluster, initial_cluster_state
 from shoal.course.earlier_work import migrate_old_submission
 from shoal.course.grade import Examine, Grade, run_lab_checks
 from shoal.course.grading import GradingJob
 from shoal.course.lab import Lab, LabError
 from shoal.course.lab_files import STARTER, read_folder, with_lab_folder
-from shoal.course.tries import with_tries
-from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
-from shoal.cluster.testbed.images.wanted import WantedImage
 from shoal.course.load import LABS, LabFile, find, load, read_text
 from shoal.course.students import (
     ANSWERS,
@@ -42,6 +41,7 @@ from shoal.course.students import (
     parse_student_file,
 )
 from shoal.course.submissions import STARTERS, read_student_work, write_files
+from shoal.course.tries import with_tries
 from shoal.machine import durable_files
 from shoal.scenario.play.sequence import set_up_and_execute_steps
 from shoal.scenario.schema.topology import node_settings_of
@@ -250,7 +250,9 @@ class StudentLabFolder:
         with asyncio.Runner() as runner:
             testbed = runner.run(_live_testbed(name))
             try:
-                return grade_with(lambda condition: runner.run(check_condition_on_cluster(condition, testbed)))
+                return grade_with(
+                    lambda condition: runner.run(check_condition_on_cluster(condition, testbed))
+                )
             finally:
                 runner.run(testbed.__aexit__(None, None, None))
 

@@ -95,7 +95,9 @@ def command(lab: str, submissions: Path | None, autograder: Path | None, **optio
         if classroom.file.parse_with_seed(0).needs_real_programs:
             for path in (autograder,) if autograder else (submissions, classroom.out):
                 if path and path.resolve().is_relative_to(source.resolve()):
-                    raise click.UsageError(f"the lab's folder reaches each submission's guest: move {path} out of it")
+                    raise click.UsageError(
+                        f"the lab's folder reaches each submission's guest: move {path} out of it"
+                    )
         if classroom.file.parse_with_seed(0).answer_kind == "commands" and classroom.more_seeds:
             raise click.UsageError("answer.sh works only with its student's seed: leave out --seed, --seeds")
         if autograder is not None:

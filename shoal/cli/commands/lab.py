@@ -183,8 +183,8 @@ def _make_room_in_console(name: str) -> None:
     "--seeds",
     default="1",
     metavar="COUNT|RANGES",
-    help="Check your program or image with several seeds. Give a count, or ranges such as 1-20 or 3,7,20-25. Your "
-    "own seed is always included.",
+    help="Check your program or image with several seeds. Give a count, or ranges such as 1-20 or "
+    "3,7,20-25. Your own seed is always included.",
 )
 @name_option
 @json_option

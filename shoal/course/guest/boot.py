@@ -70,11 +70,17 @@ def fetch_supplies(file: LabFile) -> LabSupplies:
 @lru_cache(8)
 def _fetch_supplies(file: LabFile) -> LabSupplies:
     lab, progress, files = file.parse_with_seed(0), Progress(), dict(file.files)
-    images = fetch_lab_images(lab.images, lambda: _boot_without_images(progress), progress) if lab.images else []
+    images = (
+        fetch_lab_images(lab.images, lambda: _boot_without_images(progress), progress) if lab.images else []
+    )
     allowed = requirements_of(lab.packages, files)
     archives, wheels = [], None
     if allowed:
-        targets = {packages.OWN_PYTHON, *_system_python(), *(found for image in images for found in image.pythons)}
+        targets = {
+            packages.OWN_PYTHON,
+            *_system_python(),
+            *(found for image in images for found in image.pythons),
+        }
         wheels = packages.fetch_wheels(allowed, targets, progress)
         archives.append(packages.pack_wheels(wheels))
     if lab.tests is not None:

@@ -53,7 +53,7 @@ class GapRecord:
                     self._versioned_images[str(fields["id"])] = str(name)
 
     def describe(self, dead_containers: Collection[str], missed_packages: Collection[str]) -> Iterator[str]:
-        """Yield a sentence for each gap. ``dead_containers`` has the ids of those that exited with an error."""
+        """Yield a sentence for each gap. ``dead_containers`` are the ids of those that had an error."""
         # The name of an image that the answer builds is no request to a registry, even if the build fails.
         missing = [name for name in self._missing_images if name not in self._build_tags]
         for name in missing:
@@ -64,8 +64,8 @@ class GapRecord:
             yield f"the grader has only an imitation of the image {name} ({REMEDY.format('images')})"
         for name in missed_packages:
             yield f"the grader has no fitting version of the package {name} ({REMEDY.format('packages')})"
-        if self._missed_names:
-            yield f"the grader has no internet, and a container has asked for {next(iter(self._missed_names))}"
+        for name in list(self._missed_names)[:1]:  # the others are mostly its variants and mirrors
+            yield f"the grader has no internet, and a container has asked for {name}"
 
     def _imitations(self, dead_containers: Collection[str]) -> Iterator[str]:
         """Yield the imitations that have run the student's own code, or under which a container has died."""

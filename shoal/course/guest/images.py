@@ -25,7 +25,7 @@ from shoal.guest.machine import BootConfig, GuestExitedEarly
 from shoal.guest.progress import Progress
 from shoal.node.builder.dockerfile import parse
 from shoal.node.builder.stages import referenced_stages_and_images, split_into_stages
-from shoal.node.edge.builtin_images.layers import build_folder_once, cache_key
+from shoal.node.edge.builtin_images.layers import build_folder_once
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
@@ -49,10 +49,13 @@ class LabImage(msgspec.Struct, frozen=True):
     pythons: tuple[PythonTarget, ...]
 
 
-def fetch_lab_images(names: Sequence[str], boot: Callable[[], BootConfig], progress: Progress) -> list[LabImage]:
-    """Return a lab's images from the cache, the user's engine or their registries. Raises LabError, NodeError.
+def fetch_lab_images(
+    names: Sequence[str], boot: Callable[[], BootConfig], progress: Progress
+) -> list[LabImage]:
+    """Return a lab's images from the cache, the user's engine or their registries.
 
-    An image that cannot be had is left out if a built-in image can stand in for it.
+    An image that cannot be had is left out if a built-in image can stand in for it. Raises LabError,
+    NodeError.
     """
     engines, images = LocalEngines(is_enabled=True), []
     for name in names:
@@ -72,11 +75,9 @@ def _cached_image(name: str, local_id: str, boot: Callable[[], BootConfig], prog
     """Return the engine's version of an image. If the engine has none, return the last one, or pull it."""
     full_name = str(parse_image_reference(name))
     versions = CACHE / "lab-images" / hashlib.sha256(full_name.encode()).hexdigest()[:16]
-    # The layers are packed in the format of this Shoal's store, so another release fetches them again.
-    prefix = cache_key(Path(__file__).read_bytes())
-    earlier = sorted(versions.glob(f"{prefix}-*/{RECORD}"), key=lambda record: record.stat().st_mtime_ns)
-    earlier = [record for record in earlier if record.parent.suffix != ".new"]
-    folder = versions / f"{prefix}-{local_id.removeprefix('sha256:')[:16] or 'pulled'}"
+    records = [record for record in versions.glob(f"*/{RECORD}") if record.parent.suffix != ".new"]
+    earlier = sorted(records, key=lambda record: record.stat().st_mtime_ns)
+    folder = versions / (local_id.removeprefix("sha256:")[:16] or "pulled")
     if earlier and not local_id:
         folder = earlier[-1].parent
 
@@ -95,7 +96,9 @@ def _cached_image(name: str, local_id: str, boot: Callable[[], BootConfig], prog
         image = LabImage(full_name, packed.stored[0].document, tuple(archives), (*packed.built_in,), pythons)
         (new / RECORD).write_bytes(msgspec.json.encode(image))
 
-    stored = msgspec.json.decode((build_folder_once(folder, fetch) / RECORD).read_bytes(), type=prepared(LabImage))
+    stored = msgspec.json.decode(
+        (build_folder_once(folder, fetch) / RECORD).read_bytes(), type=prepared(LabImage)
+    )
     return msgspec.structs.replace(stored, archives=tuple(str(folder / file) for file in stored.archives))
 
 
@@ -120,7 +123,9 @@ def images_for_submission(images: Sequence[LabImage], lab: Lab, files: Mapping[s
     dockerfiles |= {path for path in files if re.search("dockerfile|containerfile", path, re.IGNORECASE)}
     named = {program.image for program in lab.all_programs()}
     named |= {base for path in dockerfiles for base in _bases_of(files.get(path, b""))}
-    others = {path: text for path, text in files.items() if path not in dockerfiles and not path.endswith(".md")}
+    others = {
+        path: text for path, text in files.items() if path not in dockerfiles and not path.endswith(".md")
+    }
     versions = Counter(parse_image_reference(image.name).repository_name for image in images)
 
     def is_used(image: LabImage) -> bool:

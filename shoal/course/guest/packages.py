@@ -37,7 +37,8 @@ if version := sys.argv.pop(1):
     platform.python_version_tuple = lambda: tuple(version.split("."))
 if not importlib.util.find_spec("pip"):
     folders = sysconfig.get_config_var("WHEEL_PKG_DIR") or "", os.path.join(ensurepip.__path__[0], "_bundled")
-    sys.path += [wheel for folder in folders if folder for wheel in glob.glob(os.path.join(folder, "pip-*.whl"))]
+    for folder in filter(None, folders):
+        sys.path += glob.glob(os.path.join(folder, "pip-*.whl"))
 runpy.run_module("pip", run_name="__main__", alter_sys=True)
 """
 """Runs pip, also in an environment of uv, which has none.
@@ -102,7 +103,16 @@ def _download(requirements: Sequence[str], target: PythonTarget, folder: Path) -
 
 def _run_pip(version: str, *arguments: str) -> str:
     """Run pip. Return its error, or "" if it has succeeded."""
-    command = [sys.executable, "-P", "-c", _PIP, version, "--disable-pip-version-check", "--no-input", *arguments]
+    command = [
+        sys.executable,
+        "-P",
+        "-c",
+        _PIP,
+        version,
+        "--disable-pip-version-check",
+        "--no-input",
+        *arguments,
+    ]
     done = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)  # noqa: S603
     return last_line(done.stderr) or f"pip has exited with code {done.returncode}" if done.returncode else ""
 
@@ -153,7 +163,7 @@ def _install(requirements: Sequence[str], wheels: Path | None, site: Path) -> No
         options = "--no-index", f"--find-links={wheels}", f"--target={target}", "--no-compile"
         if error := _run_pip("", "--isolated", "install", *options, "--", *requirements):
             raise LabError(
-                f'the packages of the tests cannot be installed ({error}): give "tests" its own list "packages"'
+                f'the packages of the tests cannot be installed ({error}): list them under "tests"'
             )
         # Its scripts, and their checksums in RECORD, name the Python of this machine.
         shutil.copytree(target, site, dirs_exist_ok=True, ignore=shutil.ignore_patterns("RECORD"))

@@ -40,7 +40,13 @@ class ImageGrader:
         stop: Event | None = None,
         show: Callable[[bytes], None] = lambda output: None,
     ) -> None:
-        self._lab, (self._boot, self._setup), self._gaps, self._stop, self._show = lab, guest, gaps, stop, show
+        self._lab, (self._boot, self._setup), self._gaps, self._stop, self._show = (
+            lab,
+            guest,
+            gaps,
+            stop,
+            show,
+        )
         self._machine: GuestMachine | None = None
         self._has_shown_build_log = False
         self.remark = ""
@@ -128,9 +134,13 @@ class ImageGrader:
         return ended
 
     def _boot_and_build(self) -> Built:
-        has_tries = any(not (condition.test or condition.fact) for condition in self._lab.all_check_conditions())
+        has_tries = any(
+            not (condition.test or condition.fact) for condition in self._lab.all_check_conditions()
+        )
         takes_snapshot = has_tries and max_snapshots_fitting_in_memory(self._boot) > 0
-        self._machine = machine = GuestMachine(self._boot, takes_snapshot=takes_snapshot, cancelled=self._stop)
+        self._machine = machine = GuestMachine(
+            self._boot, takes_snapshot=takes_snapshot, cancelled=self._stop
+        )
         machine.start()
         channel.hand_over(machine, f"{__package__}.in_guest", self._boot.shared)
         return channel.ask(machine, BuildImages(self._setup, self._lab.submitted_images), Built)

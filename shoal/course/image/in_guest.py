@@ -1,4 +1,4 @@
-"""Runs in the guest: builds a submission's images, and then plays one request from each copy of that state."""
+"""Runs in the guest: builds a submission's images, and plays one request in each copy of that state."""
 
 from __future__ import annotations
 
@@ -50,7 +50,14 @@ async def _build(guest: LabGuest, images: tuple[SubmittedImage, ...]) -> Built:
     for node in nodes:
         for image in images:
             guest.gaps.last_build = ""
-            command = "docker", "build", f"--file={image.dockerfile}", f"--tag={image.tag}", "--", image.context
+            command = (
+                "docker",
+                "build",
+                f"--file={image.dockerfile}",
+                f"--tag={image.tag}",
+                "--",
+                image.context,
+            )
             limit = asyncio.sleep(VIRTUAL_S_MAX)
             ended = await run_as_student(command, guest.folder, environment_for(node), limit)
             log += ended.output if node == nodes[0] else b""

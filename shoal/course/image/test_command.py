@@ -54,8 +54,8 @@ class TestCommand:
         guest, loop = self._guest, asyncio.get_running_loop()
         self._add_lab_files()
         os.mkfifo(PIPE)
-        PIPE.chmod(0o622)
         pipe = os.open(PIPE, os.O_RDWR | os.O_NONBLOCK)  # as a writer too, it never sees an end
+        os.fchmod(pipe, 0o622)
         loop.add_reader(pipe, self._read_reports, pipe)
         command = "/bin/bash", "-c", self._tests.command
         ended = await run_as_student(command, guest.folder, self._environment(), self._end_slow_tests())
@@ -170,11 +170,13 @@ class TestCommand:
     def _describe_end(self, ended: CommandEnded) -> str:
         how = "was stopped at its timeout" if ended.code is None else f"has exited with code {ended.code}"
         lines = ended.last_lines(OUTPUT_LINES)
-        return f"The command {how}. Its last lines:\n{lines}" if lines else f"The command {how}, without output."
+        return (
+            f"The command {how}. Its last lines:\n{lines}" if lines else f"The command {how}, without output."
+        )
 
 
 def _deaths_around(case: TestCase, deaths: list[Death]) -> list[Death]:
-    """Return the deaths during a test, or else the errors before it. Tests also run containers that just end."""
+    """Return the deaths during a test, or else the errors before it. Errors hide ordinary exits."""
     ended = math.inf if case.ended is None else case.ended
     during = [death for death in deaths if case.began <= death.exit.at <= ended]
     errors = [death for death in deaths if death.exit.is_error and death.exit.at <= ended]

@@ -78,11 +78,13 @@ def is_named_by(key: str, name: str) -> bool:
     path = path.replace(".py::", ".").removesuffix(".py").replace("::", ".").replace("/", ".")
     whole_or_without_parameters = name if bracket else name.partition("[")[0]
     # JUnit's names are free text, which may have slashes and brackets of its own.
-    return f".{path}{bracket}{parameters}." in f".{whole_or_without_parameters}." or f".{name}".endswith(f".{key}")
+    return f".{path}{bracket}{parameters}." in f".{whole_or_without_parameters}." or f".{name}".endswith(
+        f".{key}"
+    )
 
 
 def verdict_for_test(key: str, cases: Sequence[TestCase], problem: str) -> Verdict:
-    """Return the verdict on all tests that a key of `points` means. ``problem`` says why some may be missing."""
+    """Return the verdict on all tests that a key of `points` means. ``problem`` explains missing ones."""
     named = [case for case in cases if is_named_by(key, case.name)]
     if failed := [case for case in named if case.outcome == "failed"]:
         which = f"{failed[0].name}: " if len(named) > 1 else ""
@@ -90,7 +92,9 @@ def verdict_for_test(key: str, cases: Sequence[TestCase], problem: str) -> Verdi
     if not named:
         names = [case.name for case in cases if case.name != WHOLE_COMMAND]
         others = f" It has reported {', '.join(names[:NAMES_SHOWN])}." if names else ""
-        return Verdict(undecided=(f'The test command has reported no test "{key}".{others} {problem}'.strip(),))
+        return Verdict(
+            undecided=(f'The test command has reported no test "{key}".{others} {problem}'.strip(),)
+        )
     for case in named:
         if case.outcome == "skipped":
             return Verdict(undecided=(f"The test {case.name} was skipped: {case.message or 'no reason'}",))

@@ -80,7 +80,7 @@ async def _play_and_clean_up(run: Run) -> bool:
 
 
 async def _prepare_ready_clients(run: Run) -> bool:
-    """Wait until the stores of ready clients answer, so that no fault hits them earlier. Return if they do."""
+    """Wait for the stores of ready clients, so that no fault comes first. Return whether they answer."""
     if any(spec.system for spec in run.scenario.traffic):
         await run.docker.discover_containers()
         try:

@@ -11,10 +11,10 @@ import shlex
 from collections.abc import Iterator, Sequence
 from pathlib import Path, PurePath
 
+from shoal.report.junit_cases import ReportedCase, parse_junit
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.schema.exec_step import ExecStep
-from shoal.report.junit_cases import ReportedCase, parse_junit
 from shoal.trial.stage.runner_report import RunnerReport, summarize_cases
 
 BYTES_MAX = 16 << 20

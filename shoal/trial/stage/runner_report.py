@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import xml.etree.ElementTree as ElementTree
 from collections import Counter
-from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from shoal.report.junit_cases import ReportedCase

@@ -44,4 +44,6 @@ def pytest_runtest_logreport(report: Any) -> None:
 
 def pytest_exception_interact(node: Any, call: Any) -> None:
     if call.when != "collect":
-        shoal_reporter.report("fail", _name_of(node.nodeid), shoal_reporter.describe_error(call.excinfo.value))
+        shoal_reporter.report(
+            "fail", _name_of(node.nodeid), shoal_reporter.describe_error(call.excinfo.value)
+        )

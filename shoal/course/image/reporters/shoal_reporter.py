@@ -81,7 +81,9 @@ def _guard_against(submitted: frozenset[str]) -> None:
             if found is None or os.path.abspath(found.origin or "") not in submitted:
                 return None
             folders = {os.path.dirname(file) for file in submitted}
-            return PathFinder.find_spec(name, [entry for entry in sys.path if os.path.abspath(entry) not in folders])
+            return PathFinder.find_spec(
+                name, [entry for entry in sys.path if os.path.abspath(entry) not in folders]
+            )
 
     def audit(event: str, arguments: tuple[Any, ...]) -> None:
         if event == "exec":
