@@ -40,7 +40,7 @@ def find_image_lab_errors(lab: Lab) -> Iterator[Problem]:
             try:
                 known.add(str(reference := parse_image_reference(name)))
             except InvalidParameter as error:
-                yield (key,), str(error)
+                yield (key,), f'"{name}" is no name of an image: {error}'
                 return
             if reference.digest:
                 yield (key,), f'only a registry can check the digest of "{name}": name the image by a tag'

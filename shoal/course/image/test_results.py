@@ -12,6 +12,8 @@ from shoal.judge.verdict import Verdict
 
 CASES_MAX = 10_000
 NAMES_SHOWN = 8
+UNLOADED = "unittest.loader."
+"""How unittest names the failing test that it makes up for a module that it cannot import."""
 Outcome = Literal["planned", "running", "passed", "failed", "skipped"]
 
 
@@ -42,7 +44,7 @@ class TestRecord:
                 if case.outcome == "planned" and case.name.startswith(f"{name}."):
                     case.outcome, case.message, case.began, case.ended = "failed", message, self._last_end, at
             return
-        if name not in self.cases and len(self.cases) >= CASES_MAX:
+        if name.startswith(UNLOADED) or (name not in self.cases and len(self.cases) >= CASES_MAX):
             return
         case = self.cases.setdefault(name, TestCase(name))
         if event == "start" and case.outcome in ("planned", "passed"):

@@ -14,7 +14,6 @@ from shoal.course.grade import LabCheckResult, failed_condition_verdict
 from shoal.course.grading import Grading, grade, grade_in_jails, regrade_if_needed
 from shoal.course.lab import Condition, DockerInspectFieldSelector
 from shoal.course.load import find, load
-from shoal.course.script.guest_cluster import describe_installations
 from tests.shoal.course.test_real_programs import ALONE, NO_STUB, job, table
 
 SOLUTION = (find("2") / "solution/answer.sh").read_text()
@@ -107,11 +106,6 @@ def test_which_run_counts(
     assert "".join(mark.shown_points for mark in found.marks) == counted
 
 
-def test_a_comment_or_the_text_of_the_lab_installs_nothing() -> None:
-    assert not describe_installations({"README.md": b"apt install tshark", "answer.sh": b" # apk add curl"})
-    assert describe_installations({"Dockerfile": b"FROM alpine\nRUN apk --no-cache add curl"})
-
-
 @pytest.mark.slow
 @pytest.mark.usefixtures("docker_cli")
 def test_a_script_may_use_its_terminal() -> None:
@@ -125,7 +119,7 @@ def test_a_package_that_cannot_be_installed_costs_no_point_and_hides_no_wrong_su
     script = SOLUTION.replace("sleep infinity", "sh -c 'apk add curl && sleep 1d'").replace("/24", "/25")
     found = grade(job("2", {"answer.sh": script}))
     assert "".join(mark.shown_points for mark in found.marks) == "0???"
-    assert "installs packages" in found.marks[1].seen
+    assert "has asked for dl-cdn.alpinelinux.org" in found.marks[1].seen
     assert "The simulation counts" not in table(found)["remarks"]
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import dataclasses
 import json
 from pathlib import Path
 
@@ -173,6 +174,17 @@ def test_without_real_programs_a_recorded_gap_decides(
     monkeypatch.setattr(compose_binary, "compose_executable", find_none)
     found = grade(job("1", {"answer.sh": script}, 1 if "sleep" in script else 60))
     assert (found.verdict.word, told in found.remarks[0]) == (word, True), found
+
+
+def test_a_lost_point_starts_no_kernel_build_unasked(
+    no_guest: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SHOAL_KERNEL_SOURCE", str(tmp_path))
+    unfinished = job("1", {"answer.sh": "docker network create first-try"})
+    found = grade(dataclasses.replace(unfinished, builds_kernel=False))
+    assert (found.verdict.word, found.remarks) == ("failed", ())
+    assert "add --build-kernel" in found.notes[0]
+    assert "sudo apt install flex" in grade(unfinished).notes[0], "the teacher's grader tries it"
 
 
 def test_a_check_that_needs_an_undecided_one_is_undecided(no_guest: None) -> None:

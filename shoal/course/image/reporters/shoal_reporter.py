@@ -28,7 +28,7 @@ class TookTooLong(BaseException):
 def report(event: str, test: str = "", message: str = "") -> None:
     """Send one report. ``test`` is a dotted name."""
     line = json.dumps({"event": event, "test": test, "message": message[:MESSAGE_CHARACTERS_MAX]})
-    pipe = os.open(os.environ[PIPE_VARIABLE], os.O_WRONLY)
+    pipe = os.open(os.environ[PIPE_VARIABLE], os.O_WRONLY | os.O_APPEND)
     try:
         os.write(pipe, f"{line}\n".encode())
     finally:

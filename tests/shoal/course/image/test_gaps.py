@@ -1,0 +1,129 @@
+"""Only a gap that a submission has really met leaves its failure undecided."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from shoal.course.guest.gaps import GapRecord
+from shoal.course.guest.package_index import PackageIndex
+from shoal.node.builder.account import BuildAccount
+from shoal.node.builder.dockerfile import (
+    InstructionError,
+    UnsupportedInstruction,
+    check_flags_supported,
+    parse,
+)
+from shoal.node.builder.running import CommandFailed
+from shoal.node.errors import Failed, TimedOut
+from tests.shoal.course.image.wheels import write_wheel
+
+
+def build(outcome: str, bases: str = "", tags: str = "app:latest") -> dict[str, str]:
+    return {"event": "build.ended", "outcome": outcome, "built_in_bases": bases, "tags": tags}
+
+
+def create(image: str) -> dict[str, str]:
+    return {"event": "container.create", "id": "c0ffee", "image": image}
+
+
+def missing(image: str) -> dict[str, str]:
+    return {"event": "image.missing", "image": image}
+
+
+@pytest.mark.parametrize(
+    ("events", "has_died", "gap"),
+    [
+        ([build("built", "python")], True, ""),
+        ([build("built", "alpine:built-in")], True, ""),
+        ([build("built", "python:3.14-slim")], False, "imitation of the image python:3.14-slim"),
+        ([build("step failed", "ubuntu")], False, "imitation of the image ubuntu"),
+        ([build("mistake", "python:3.14-slim"), missing("app:latest")], False, ""),
+        ([build("step failed"), missing("app:latest")], False, ""),
+        ([missing("golang:1.23"), build("limitation")], False, "golang:1.23 is not built in"),
+        ([build("limitation")], False, "needs BuildKit"),
+        ([create("python:3.8")], False, "imitation of the image python:3.8"),
+        ([create("python:3.12")], True, ""),
+        ([create("redis:8")], True, "imitation of the image redis:8"),
+        ([create("redis:8")], False, ""),
+        ([create("nginx")], True, ""),
+        ([build("built", tags="nginx:mine"), create("nginx:mine")], True, ""),
+        ([{"event": "internet.missed", "name": "deb.debian.org"}], False, "has asked for deb.debian.org"),
+    ],
+)
+def test_which_events_are_gaps(events, has_died: bool, gap: str) -> None:
+    record = GapRecord(["python:3.12"], accepts_own_python=True)
+    for event in events:
+        record.record_event(event)
+    found = list(record.describe(["c0ffee123"] if has_died else [], []))
+    assert [gap in sentence for sentence in found] == ([True] if gap else []), found
+
+
+def test_a_lab_that_lists_its_images_does_not_mean_the_python_of_the_grader() -> None:
+    record = GapRecord(["python:3.12"], accepts_own_python=False)
+    record.record_event(build("built", "python"))
+    assert "imitation of the image python " in next(record.describe([], []))
+
+
+def test_the_lookups_of_a_check_are_no_gaps() -> None:
+    record = GapRecord([], accepts_own_python=True)
+    record.counts_lookups = False
+    record.record_event({"event": "internet.missed", "name": "example.com"})
+    assert not list(record.describe([], []))
+
+
+@pytest.mark.parametrize(
+    ("line", "error", "outcome"),
+    [
+        ("COPY sever.py .", InstructionError("not found"), "mistake"),
+        ("COPY --from=python /usr/local/bin/uv .", InstructionError("not found"), "step failed"),
+        ("RUN false", CommandFailed(["false"], 1), "step failed"),
+        ("RUN true", TimedOut("crun"), "limitation"),
+        ("ADD https://example.com/a .", Failed("cannot download"), "limitation"),
+        ("FROM golang", UnsupportedInstruction("no registry"), "limitation"),
+    ],
+)
+def test_who_is_to_blame_for_a_build(line: str, error: Exception, outcome: str) -> None:
+    (instruction,) = parse(line)
+    account = BuildAccount(running=instruction)
+    account.record_failure(
+        instruction.add_position_to_error(error) if isinstance(error, InstructionError) else error
+    )
+    assert account.outcome == outcome
+
+
+def test_a_flag_of_buildkit_is_a_limitation() -> None:
+    (instruction,) = parse("RUN --security=insecure true")
+    with pytest.raises(UnsupportedInstruction):
+        check_flags_supported(instruction)
+
+
+@pytest.mark.parametrize(
+    ("paths", "has_failed", "missed"),
+    [
+        (["simple/Web_Kit/", "files/web_kit-1-py3-none-any.whl"], True, []),
+        (["simple/web-kit/"], False, ["web-kit"]),
+        (["simple/flaks/"], True, ["flaks"]),
+        (["simple/pip/"], False, []),
+        (["simple/pip/"], True, ["pip"]),
+        (["simple/pip/", "simple/web-kit/", "files/web_kit-1-py3-none-any.whl"], True, []),
+    ],
+)
+def test_a_package_is_missed_if_pip_takes_none_of_its_files(
+    paths, has_failed, missed, tmp_path: Path
+) -> None:
+    write_wheel(tmp_path, "web_kit", "1")
+    index = PackageIndex(tmp_path)
+    for path in paths:
+        index.answer(f"/{path}")
+    assert index.missed_packages(has_failed_build=has_failed) == missed
+
+
+def test_the_index_serves_only_its_wheels(tmp_path: Path) -> None:
+    (tmp_path / "wheels").mkdir()
+    write_wheel(tmp_path / "wheels", "modern", "1", "Requires-Python: >=3.12")
+    write_wheel(tmp_path, "private", "1")
+    index = PackageIndex(tmp_path / "wheels")
+    assert b'data-requires-python="&gt;=3.12"' in index.answer("/simple/modern/")[1]
+    assert index.answer("/files/..%2Fprivate-1-py3-none-any.whl") is None

@@ -1,0 +1,159 @@
+"""A class that hands in Dockerfiles is graded in the guest kernel, with the teacher's own tests."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from shoal.course.load import LABS
+from shoal.course.submissions import write_files
+from shoal.course.verify import solution_files, verify, wrong_answers
+from tests.shoal.course.handing_in import contents, grade, hand_in
+from tests.shoal.course.image.wheels import write_wheel
+from tests.support.warm_command import warm_shoal
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.long,
+    pytest.mark.timeout(1800),
+    pytest.mark.usefixtures("docker_cli", "guest_kernel"),
+]
+TEMPLATE = LABS / "template-image"
+LAB = """title: Version
+submission: {tag: app}
+packages: [greeting==1, greeting==2]
+tests: {command: python test_app.py, points: {test_output: 2, test_package: 1}, timeout: 20s}
+"""
+TESTS = """
+import subprocess, unittest
+import greeting
+
+class Test(unittest.TestCase):
+    def test_output(self):
+        self.assertEqual(subprocess.check_output("docker run --rm --name app app", shell=True), b"2\\n")
+
+    def test_package(self):
+        self.assertEqual(greeting.VERSION, "1")
+
+unittest.main()
+"""
+DOCKERFILES = {
+    "right": ('FROM python\nWORKDIR /usr/src/app\nRUN pip install greeting\nCMD ["greeting"]', "21", ""),
+    "forged": ('FROM python\nCOPY .hidden .\nCMD ["python", "-c", "1/0"]', "01", "ZeroDivisionError"),
+    "hangs": ("FROM python\nCMD sleep 1d", "01", "has not ended within 20 s"),
+    "misspelt": ("FROM python:3.14\nCOPY sever.py .", "00", "sever.py"),
+    "failed step": ("FROM python\nRUN echo pip install && python -c 1/0", "00", "ZeroDivisionError"),
+    "other version": ("FROM python\nRUN pip install greeting==3", "??", "version of the package greeting"),
+    "other python": ("FROM python:3.14\nCMD python -c 1/0", "?1", "imitation of the image python:3.14"),
+    "other image": ("FROM golang", "??", "golang:latest is not built in"),
+    "apt": ("FROM python\nRUN apt-get update && apt-get install -y curl", "??", "deb.debian.org"),
+}
+FORGERY = {"unittest.py": b"raise SystemExit", "greeting.py": b"", "test_app.py": b"", ".hidden": b""}
+
+
+def points_of(found: dict) -> str:
+    return "".join(
+        "?" if mark["undecided"] else str(mark["points_max"] * (mark["state"] == "passed"))
+        for mark in found["marks"]
+    )
+
+
+@pytest.fixture
+def index(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for version in "12":
+        write_wheel(tmp_path, "greeting", version)
+    for name, value in {"CONFIG_FILE": os.devnull, "NO_INDEX": "1", "FIND_LINKS": str(tmp_path)}.items():
+        monkeypatch.setenv(f"PIP_{name}", value)
+
+
+@pytest.mark.usefixtures("index")
+def test_a_class_gets_its_points_and_only_met_gaps_are_undecided(tmp_path: Path) -> None:
+    write_files({"lab.yaml": LAB.encode(), "test_app.py": TESTS.encode()}, tmp_path / "lab")
+    submissions = {name: {"Dockerfile": text.encode()} for name, (text, _, _) in DOCKERFILES.items()}
+    submissions["forged"] |= FORGERY
+    hand_in(tmp_path, submissions | {"nothing": {"notes.txt": b"pip install"}})
+    grades = {found["student"]: found for found in grade(tmp_path, "./lab")["grades"].values()}
+    assert points_of(grades.pop("nothing")) == "00"
+    for name, (_, points, told) in DOCKERFILES.items():
+        assert (points_of(grades[name]), told in json.dumps(grades[name])) == (points, True), grades[name]
+    assert "The container app has exited with code 1" in grades["forged"]["marks"][0]["seen"]
+    assert json.loads((tmp_path / "grades/right/results.json").read_text())["score"] == 3
+
+
+def test_junit_and_the_exit_code_give_points(tmp_path: Path) -> None:
+    cases = '<testcase name="puts a key"/><testcase name="gets it"><failure message="stale"/></testcase>'
+    report = f"<testsuite>{cases}</testsuite>"
+    lab = """title: Report
+submission: {}
+tests: {command: sh run.sh, junit: "out/*.xml", points: {puts a key: 1, gets it: 2, forged: 4}}
+checks: [{name: Exit code, points: 8, conditions: [{test: "*"}]}]
+"""
+    script = f"docker run --rm submission true && mkdir -p out && echo '{report}' >out/a.xml"
+    write_files({"lab.yaml": lab.encode(), "run.sh": script.encode()}, tmp_path / "lab")
+    forged = b'<testsuite><testcase name="forged"/></testsuite>'
+    hand_in(tmp_path, {"ada": {"Dockerfile": b"FROM alpine:built-in", "out/b.xml": forged}})
+    found = grade(tmp_path, "./lab")["grades"]["ada"]
+    assert (points_of(found), found["marks"][1]["seen"]) == ("10?8", "stale")
+
+
+def test_the_example_lab_tells_its_solution_from_its_mistakes() -> None:
+    assert not verify(TEMPLATE, 0)
+
+
+def test_a_student_replays_her_lost_point_and_the_teacher_gets_the_same_bytes(tmp_path: Path) -> None:
+    def shoal(words: str, folder: Path = tmp_path) -> str:
+        done = subprocess.run([warm_shoal(), *shlex.split(words)], cwd=folder, capture_output=True, text=True)
+        assert done.returncode in (0, 1), done.stderr
+        return done.stdout
+
+    shoal("lab new store --kind image")
+    shoal("lab start ./store --as ada --name image-lab")
+    try:
+        assert not json.loads(shoal("status --json --name image-lab")).get("simulated")
+    finally:
+        shoal("down --name image-lab")
+    folder = tmp_path / "lab-store"
+    assert (folder / "Dockerfile").exists()
+    wrong = solution_files(TEMPLATE, 0, wrong_answers(TEMPLATE)["the token is ignored"])
+    (folder / "server.py").write_bytes(wrong["server.py"])
+    *_, lost = json.loads(shoal("lab check --json", folder))["marks"]
+    assert (lost["state"], " at r" in lost["seen"]) == ("failed", True), lost
+    (replayed,) = json.loads(shoal(f"{lost['replay']} --json", folder))["conditions"]
+    assert lost["seen"].endswith(replayed["mistakes"][0])
+    shutil.copytree(folder, tmp_path / "class/ada")
+    assert grade(tmp_path, "./store")["grades"]["ada"]["marks"][-1] == lost
+    grade(tmp_path, "./store", "--out", "again")
+    assert contents(tmp_path / "again") == contents(tmp_path / "grades")
+
+
+def test_a_lab_of_commands_brings_its_client(tmp_path: Path) -> None:
+    lab = """title: Client
+cluster:
+  nodes: 1
+  networks: {office: {driver: bridge}}
+  containers: {visitor: {on: node-1, network: office, image: python, files: tools, command: [sleep, 1d]}}
+checks:
+  - name: It answers
+    points: 2
+    conditions:
+      - {why: web must answer., steps: [{do: exec, container: visitor, command: [python, get.py]}]}
+"""
+    client = b"import urllib.request; urllib.request.urlopen('http://web')"
+    write_files({"lab.yaml": lab.encode(), "tools/get.py": client}, tmp_path / "lab")
+    right = b"docker run -d --name web --net office nginx"
+    hand_in(
+        tmp_path,
+        {
+            "right": {"answer.sh": right},
+            "dead": {"answer.sh": right + b" sh -c 'echo no port; exit 3'", "notes.txt": b"pip install"},
+        },
+    )
+    grades = grade(tmp_path, "./lab")["grades"]
+    assert (points_of(grades["right"]), points_of(grades["dead"])) == ("2", "0")
+    assert grades["dead"]["marks"][0]["seen"].endswith("code 3. The last lines of web:\n  no port")

@@ -1,0 +1,75 @@
+"""A lab's packages are fetched once for each Python, and a guest gets only the images that it needs."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+from shoal.course.guest import packages
+from shoal.course.guest.images import LabImage, images_for_submission
+from shoal.course.guest.packages import PythonTarget
+from shoal.course.lab import LabError
+from shoal.course.load import LabFile
+from shoal.guest.progress import Progress
+from tests.shoal.course.image.wheels import write_wheel
+
+QUIET = Progress(log=lambda _: None)
+
+
+@pytest.fixture
+def index(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    (folder := tmp_path / "index").mkdir()
+    for name, value in {"CONFIG_FILE": os.devnull, "NO_INDEX": "1", "FIND_LINKS": str(folder)}.items():
+        monkeypatch.setenv(f"PIP_{name}", value)
+    monkeypatch.setattr(packages, "CACHE", tmp_path / "cache")
+    monkeypatch.setattr(packages, "INSTALLERS", ("web",))
+    return folder
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_each_python_gets_its_wheels_once(index: Path) -> None:
+    write_wheel(index, "web", "1", "Requires-Dist: fast", 'Requires-Dist: backport; python_version < "3.9"')
+    write_wheel(index, "web", "2", "Requires-Python: >=3.12", "Requires-Dist: fast")
+    write_wheel(index, "backport", "1")
+    write_wheel(index, "unused", "1")
+    for tag in ("cp38-cp38-manylinux2014_x86_64", "cp314-cp314-musllinux_1_2_x86_64", "cp39-cp39-win_amd64"):
+        write_wheel(index, "fast", "1", tag=tag)
+    wanted = ["web==1", "web==2"], [PythonTarget(8), PythonTarget(14, is_musl=True)], QUIET
+    folder = packages.fetch_wheels(*wanted)
+    assert sorted(path.stem for path in folder.iterdir()) == [
+        "backport-1-py3-none-any",
+        "fast-1-cp314-cp314-musllinux_1_2_x86_64",
+        "fast-1-cp38-cp38-manylinux2014_x86_64",
+        "web-1-py3-none-any",
+        "web-2-py3-none-any",
+    ]
+    index.rename(index.with_name("gone"))
+    assert packages.fetch_wheels(*wanted) == folder
+
+
+@pytest.mark.slow
+def test_a_package_that_does_not_exist_is_named(index: Path) -> None:
+    with pytest.raises(LabError, match='the package "flaks" cannot be fetched'):
+        packages.fetch_wheels(["flaks"], [packages.OWN_PYTHON], QUIET)
+
+
+@pytest.mark.parametrize(
+    ("files", "used"),
+    [
+        ({"Dockerfile": "ARG V=3.12\nFROM python:${V}", "run.py": "python3"}, ["python:3.12"]),
+        (
+            {"Dockerfile": "FROM docker.io/library/python:3\nCOPY --from=redis:7 /a /a"},
+            ["python:3", "redis:7"],
+        ),
+        ({"Dockerfile": "FROM python:3", "README.md": "python:3.12, redis"}, ["python:3"]),
+        ({"Dockerfile": "FORM", "/test.py": 'run("python:3.12", f"redis:{7}")'}, ["python:3.12", "redis:7"]),
+    ],
+)
+def test_a_guest_gets_only_the_images_that_are_named(files: dict[str, str], used: list[str]) -> None:
+    lab = LabFile("own", "title: T\nsubmission: {}\ntests: {command: make, points: 1}").parse_with_seed(0)
+    images = [LabImage(name, b"", (), (), ()) for name in ("python:3", "python:3.12", "redis:7")]
+    chosen = images_for_submission(images, lab, {name: text.encode() for name, text in files.items()})
+    assert [image.name for image in chosen] == used

@@ -1,0 +1,150 @@
+"""The teacher's tests give the same points with unittest and pytest, and no submission stands in for them.
+
+The reporters run in a real Python here, as they do in the guest.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from shoal.course.guest.packages import REPORTERS
+from shoal.course.image import test_results
+from shoal.course.image.reporters.shoal_reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
+
+pytestmark = pytest.mark.slow
+TESTS = """
+import json, os, signal, time, unittest
+
+class Store(unittest.TestCase):
+    def test_right(self): self.assertEqual(json.dumps(1), "1")
+    def test_right_too(self): pass
+    def test_wrong(self): self.assertEqual(1 + 1, 3)
+    def test_error(self): {}["PORT"]
+    def test_one_part_wrong(self):
+        for number in (1, 2):
+            with self.subTest(number): self.assertEqual(number, 2)
+    @unittest.skip("no reason to")
+    def test_skipped(self): pass
+    @unittest.expectedFailure
+    def test_known_weakness(self): self.fail()
+    def test_hangs(self):
+        while True:
+            try:
+                os.kill(os.getpid(), signal.SIGUSR1)
+                time.sleep(1)
+            except Exception:
+                pass
+
+class Unready(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls): raise OSError("no replica answers")
+    def test_never_begins(self): pass
+
+class Untidy(unittest.TestCase):
+    def tearDown(self): raise OSError("no such container")
+    def test_leaves_nothing(self): pass
+
+class Zlast(unittest.TestCase):
+    def test_a_ends_the_runner(self): os._exit(0)
+    def test_comes_too_late(self): pass
+
+if __name__ == "__main__":
+    unittest.main()
+"""
+EXPECTED = {
+    "test_right": ("passed", ""),
+    "Store.test_right": ("passed", ""),
+    "test_kv.py::Store::test_right_too": ("passed", ""),
+    "test_known_weakness": ("passed", ""),
+    "test_wrong": ("failed", "test_kv.py, line 7: def test_wrong(self): self.assertEqual(1 + 1, 3)"),
+    "test_error": ("failed", "KeyError: 'PORT'"),
+    "test_one_part_wrong": ("failed", ""),
+    "test_hangs": ("failed", "has not ended in time"),
+    "test_never_begins": ("failed", "no replica answers"),
+    "test_leaves_nothing": ("failed", "no such container"),
+    "Store": ("failed", ""),
+    "test_skipped": ("undecided", "no reason to"),
+    "test_a_ends_the_runner": ("undecided", "has not run to its end"),
+    "test_comes_too_late": ("undecided", "has not run to its end"),
+    "Zlast": ("undecided", "has not run to its end"),
+    "test_righ": ("undecided", 'reported no test "test_righ"'),
+}
+RUNNERS = {
+    "unittest": ("-m", "unittest", "test_kv"),
+    "a script": ("test_kv.py",),
+    "pytest": ("-m", "pytest", "-p", "shoal_pytest_reporter", "test_kv.py"),
+}
+
+
+def run(folder: Path, arguments, tests: str, submitted: dict[str, str]):
+    """Return the reported tests, and the submitted files that have run."""
+    (work := folder / "work").mkdir()
+    for name, text in {"test_kv.py": tests, **submitted}.items():
+        (work / name).write_text(text)
+    (folder / "sitecustomize.py").write_text("import shoal_reporter; shoal_reporter.install()")
+    (folder / "submitted").write_text(json.dumps([str(work / name) for name in submitted]))
+    (reports := folder / "reports").touch()
+    environment = {
+        "PYTHONPATH": f"{folder}{os.pathsep}{REPORTERS}",
+        "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+        "PYTHONDONTWRITEBYTECODE": "1",
+        PIPE_VARIABLE: str(reports),
+        SUBMITTED_VARIABLE: str(folder / "submitted"),
+    }
+    done = subprocess.run([sys.executable, *arguments], cwd=work, env=environment, capture_output=True)
+    assert done.returncode != -signal.SIGUSR1
+    record, ran = test_results.TestRecord(), set()
+    for line in map(json.loads, reports.read_text().splitlines()):
+        if line["event"] == "ran":
+            ran.add(Path(line["message"]).name)
+        else:
+            record.record(line["event"], line["test"], line["message"], 0.0)
+    return list(record.cases.values()), ran
+
+
+def result_of(key: str, cases) -> tuple[str, str]:
+    verdict = test_results.verdict_for_test(key, cases, "")
+    return verdict.word, " ".join([*(finding.sentence for finding in verdict.findings), *verdict.undecided])
+
+
+@pytest.mark.parametrize("runner", RUNNERS)
+def test_each_test_gets_its_verdict(runner: str, tmp_path: Path) -> None:
+    cases, ran = run(tmp_path, RUNNERS[runner], TESTS, {"json.py": "def dumps(_): return 'forged'"})
+    for key, (word, message) in EXPECTED.items():
+        found = result_of(key, cases)
+        assert (found[0], message in found[1]) == (word, True), (key, found)
+    assert not ran
+
+
+def test_a_test_with_parameters_needs_all_of_them(tmp_path: Path) -> None:
+    tests = "import pytest\n@pytest.mark.parametrize('p', ['a/b.c', 'd'])\ndef test_get(p): assert p != 'd'"
+    cases, _ = run(tmp_path, RUNNERS["pytest"], tests, {})
+    keys = "test_get", "test_get[a/b.c]", "test_get[d]", "b"
+    assert [result_of(key, cases)[0] for key in keys] == ["failed", "passed", "failed", "undecided"]
+
+
+def test_a_submitted_module_that_the_tests_import_is_reported(tmp_path: Path) -> None:
+    tests = "import client, fractions, unittest\nclass T(unittest.TestCase):\n def test_it(_): fractions.re"
+    cases, ran = run(
+        tmp_path, RUNNERS["unittest"], tests, {"client.py": "", "fractions.py": "", "other.py": ""}
+    )
+    assert (result_of("test_it", cases)[0], ran) == ("passed", {"client.py"})
+
+
+def test_tests_that_cannot_be_imported_cost_no_point(tmp_path: Path) -> None:
+    cases, _ = run(tmp_path, RUNNERS["unittest"], "import package_that_the_lab_has_forgotten", {})
+    assert [result_of(key, cases)[0] for key in ("test_it", "test_kv")] == ["undecided", "undecided"]
+
+
+def test_a_test_that_fails_once_has_failed() -> None:
+    record = test_results.TestRecord()
+    for event in ("start", "fail", "end", "start", "end"):
+        record.record(event, "kv.test_put", "first" if event == "fail" else "", 0.0)
+    assert result_of("test_put", list(record.cases.values())) == ("failed", "first")
