@@ -2,5 +2,6 @@
 
 Begin with lab.py, which defines a lab. load.py reads a lab.yaml, submissions.py reads a student's files, and
 grading.py grades them. A shell script is run by script/ and checked by cluster_checks.py; a program
-is checked by program_checks.py. classroom.py grades a whole class; formats.py and pages.py write the grades.
+is checked by program_checks.py, and a Dockerfile by image/. classroom.py grades a whole class;
+formats.py and pages.py write the grades.
 """
