@@ -50,6 +50,8 @@ class WorkloadStore:
     """By container. Proxies and coordinators are no members."""
     sent: Counter[tuple[int, int]] = field(default_factory=Counter, compare=False, repr=False)
     """How often the clients have tried to write each key and value. The store is new, so it has no others."""
+    refused_write: str = ""
+    """What an HTTP store has answered to a write, if it has confirmed none during its preparation."""
 
     def spec_of_clients(self, container: str) -> ScenarioTraffic:
         """Return the workload with the port that the clients in a container use."""

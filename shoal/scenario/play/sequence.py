@@ -14,6 +14,7 @@ from shoal.scenario.docker.set_up import run_setup_commands, set_up
 from shoal.scenario.observers.expectations import FailedProbe
 from shoal.scenario.play.background import is_background_step
 from shoal.scenario.play.run import Run
+from shoal.scenario.ready.http_preparation import StoreNotReady
 from shoal.scenario.ready.preparation import prepare_stores
 from shoal.scenario.results.result import SET_UP
 from shoal.scenario.schema import model
@@ -80,13 +81,26 @@ async def _play_and_clean_up(run: Run) -> bool:
 
 
 async def _prepare_ready_clients(run: Run) -> bool:
-    """Wait for the stores of ready clients, so that no fault comes first. Return whether they answer."""
-    if any(spec.system for spec in run.scenario.traffic):
-        await run.docker.discover_containers()
-        try:
-            await prepare_stores(run.scenario.traffic, run.testbed, run.docker)
-        except StepFailed as error:
-            run.log.fail_run("step", SET_UP, str(error), error.facts)
+    """Wait for the stores of ready clients, so that no fault comes first. Return whether they work.
+
+    A lab's description of its store works with the teacher's solution. So a store that does not answer, or
+    refuses all writes without any fault, fails the run, unless a slow machine can be the cause.
+    """
+    if not any(spec.system for spec in run.scenario.traffic):
+        return True
+    facts = FailureFacts("the store does not work", is_unknown=not run.testbed.has_virtual_time)
+    await run.docker.discover_containers()
+    try:
+        await prepare_stores(run.scenario.traffic, run.testbed, run.docker)
+    except StoreNotReady as error:
+        run.log.fail_run("step", SET_UP, error.seen, facts)
+        return False
+    except StepFailed as error:
+        run.log.fail_run("step", SET_UP, str(error), error.facts)
+        return False
+    for store in run.docker.unused_stores:
+        if store.refused_write:
+            run.log.fail_run("step", SET_UP, f"no replica confirms a write ({store.refused_write})", facts)
             return False
     return True
 

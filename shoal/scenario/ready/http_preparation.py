@@ -28,6 +28,15 @@ PROBED_KEY = 0
 """The keys of the clients begin at 1."""
 
 
+class StoreNotReady(StepFailed):
+    """A replica has not answered in time. The workload's description may be to blame."""
+
+    def __init__(self, problem: str, details: str) -> None:
+        self.seen = f"{problem} ({details})"
+        advice = "look at the server's log, and at the workload's `port`"
+        super().__init__(f"{self.seen}: {advice}", FailureFacts(problem, is_unknown=True))
+
+
 async def prepare_http_store(
     spec: ScenarioTraffic, testbed: Testbed, docker: DockerClient, within_s: float
 ) -> WorkloadStore:
@@ -47,31 +56,31 @@ async def prepare_http_store(
     def read(session: Session) -> object:
         return session.read(name, PROBED_KEY, may_lag=True)
 
-    async def confirms_write() -> bool:
+    async def try_write() -> str:
+        """Return "" once a replica confirms a write, and otherwise what the last one has said."""
+        refusal = ""
         for container in spec.source_containers:
             result = await call(
                 container, lambda session: session.write(name, PROBED_KEY, Request("write", 0))
             )
             if result.outcome is Outcome.OK:
-                return True
-        return False
+                return ""
+            refusal = f'in {container}, "{result.said}"'
+        return refusal
 
     for container in spec.source_containers:
         while not _is_answer(result := await call(container, read)):
             if deadline.is_over():
                 problem = f"the HTTP store is not ready after {within_s:g} s"
-                advice = "look at the server's log, and at the workload's `port`"
-                raise StepFailed(
-                    f'{problem} (in {container}, port {spec.port}, "{result.said}"): {advice}',
-                    FailureFacts(problem, is_unknown=True),
-                )
+                raise StoreNotReady(problem, f'in {container}, port {spec.port}, "{result.said}"')
             await testbed.sleep_until(testbed.now() + POLL_S)
     deadline = timeouts.Deadline(FIRST_WRITE_S)
-    while not (await confirms_write() or deadline.is_over()):  # else the workload tells what writes get
+    while (refusal := await try_write()) and not deadline.is_over():
         await testbed.sleep_until(testbed.now() + POLL_S)
     servers = (spec.to,) if spec.to else spec.source_containers
     members = dict.fromkeys(servers, Member(spec.port or 0, Login()))
-    return WorkloadStore(spec, name, dict.fromkeys(spec.source_containers, Login()), members=members)
+    logins = dict.fromkeys(spec.source_containers, Login())
+    return WorkloadStore(spec, name, logins, members=members, refused_write=refusal)
 
 
 def _is_answer(read: CallResult) -> bool:

@@ -106,6 +106,17 @@ def test_the_example_lab_tells_its_solution_from_its_mistakes() -> None:
     assert not verify(TEMPLATE, 0)
 
 
+def test_a_store_that_serves_nobody_fails(tmp_path: Path) -> None:
+    shutil.copytree(TEMPLATE, tmp_path / "lab")
+    text = (TEMPLATE / "lab.yaml").read_text().replace("    needs: [test_one_replica]\n", "")
+    (tmp_path / "lab/lab.yaml").write_text(text[: text.index("tests:")] + text[text.index("hints:") :])
+    starter = {path.name: path.read_bytes() for path in TEMPLATE.glob("starter/*")}
+    hand_in(tmp_path, {"ada": starter, "bob": starter | {"server.py": b"print('done')"}})
+    ada, bob = (found["marks"][0] for found in grade(tmp_path, "./lab")["grades"].values())
+    assert (ada["state"], "no replica confirms a write" in ada["seen"]) == ("failed", True), ada
+    assert (bob["state"], "r1, r2, r3 have exited with code 0" in bob["seen"]) == ("failed", True), bob
+
+
 def test_a_student_replays_her_lost_point_and_the_teacher_gets_the_same_bytes(tmp_path: Path) -> None:
     def shoal(words: str, folder: Path = tmp_path) -> str:
         done = subprocess.run([warm_shoal(), *shlex.split(words)], cwd=folder, capture_output=True, text=True)
