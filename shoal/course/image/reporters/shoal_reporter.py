@@ -27,6 +27,8 @@ class TookTooLong(BaseException):
 
 def report(event: str, test: str = "", message: str = "") -> None:
     """Send one report. ``test`` is a dotted name."""
+    if test.partition(".")[0] == "__main__":  # the same name as with `python -m unittest`
+        test = test.replace("__main__", os.path.basename(sys.argv[0]).removesuffix(".py"), 1)
     line = json.dumps({"event": event, "test": test, "message": message[:MESSAGE_CHARACTERS_MAX]})
     pipe = os.open(os.environ[PIPE_VARIABLE], os.O_WRONLY | os.O_APPEND)
     try:
