@@ -30,6 +30,8 @@ IGNORED = ("__MACOSX", "__pycache__", "venv", "desktop.ini", "Thumbs.db")
 """The names of files and folders that tools generate. They are skipped, as are hidden files."""
 _DOCKER_FILE = re.compile(r"\.env(?:[.-].+)?|\.[^_].*\.env|\.dockerignore")
 """The hidden files that are kept, because docker and Compose read them."""
+EMPTY_FOLDER = ".shoal-empty-folder"
+"""The name of a made-up file that stands for its folder in the context of a build. It is never written."""
 PATH_BYTES_MAX = 200
 ENTRIES_MAX = 200_000
 """The maximum number of files in a submission, including the skipped files."""
@@ -93,6 +95,7 @@ class SubmissionFileListing:
     """
 
     def __init__(self, paths: Mapping[str, Path], opened: ExitStack, *, keeps_hidden: bool = False) -> None:
+        self._keeps_hidden = keeps_hidden
         self._is_ignored = is_ignored_in_build if keeps_hidden else is_ignored
         self.entries: list[SubmittedFile] = []
         self.problems: list[str] = []
@@ -148,7 +151,8 @@ class SubmissionFileListing:
         file.seek(0)
         if magic.startswith(b"PK"):
             members = _entries_in_zip(
-                self._opened.enter_context(zipfile.ZipFile(self._budget.wrap_with_limits(file)))
+                self._opened.enter_context(zipfile.ZipFile(self._budget.wrap_with_limits(file))),
+                with_folders=self._keeps_hidden,
             )
         elif magic.startswith((b"7z\xbc\xaf", b"Rar!", b"\x28\xb5\x2f\xfd")):
             raise UnreadableSubmission(
@@ -160,7 +164,9 @@ class SubmissionFileListing:
             )
             file = self._opened.enter_context(decompress(file)) if decompress else file
             plain = self._budget.wrap_with_limits(file, is_compressed=decompress is not None)
-            members = _entries_in_tar(self._opened.enter_context(tarfile.TarFile(fileobj=plain)))
+            members = _entries_in_tar(
+                self._opened.enter_context(tarfile.TarFile(fileobj=plain)), with_folders=self._keeps_hidden
+            )
         for member in members:
             inside = self._sanitize_path(member.path)
             yield SubmittedFile(
@@ -257,18 +263,24 @@ def _parse_path(name: str) -> PurePosixPath:
     return path
 
 
+def _folder_entry(name: str) -> SubmittedFile:
+    return SubmittedFile(_parse_path(f"{name}/{EMPTY_FOLDER}"), 0, io.BytesIO)
+
+
 def _entries_on_disk(name: str, path: Path, is_skipped: Callable[[str], bool]) -> Iterator[SubmittedFile]:
     status = path.lstat()
     if not stat.S_ISDIR(status.st_mode):
         opener = partial(io.FileIO, path) if stat.S_ISREG(status.st_mode) else None
         yield SubmittedFile(_parse_path(name or path.name), status.st_size, opener)
         return
+    if name and not is_skipped(EMPTY_FOLDER) and not any(path.iterdir()):
+        yield _folder_entry(name)
     for inside in sorted(path.iterdir()):
         if not is_skipped(inside.name):
             yield from _entries_on_disk(os.path.join(name, inside.name), inside, is_skipped)
 
 
-def _entries_in_zip(archive: zipfile.ZipFile) -> Iterator[SubmittedFile]:
+def _entries_in_zip(archive: zipfile.ZipFile, *, with_folders: bool) -> Iterator[SubmittedFile]:
     for member in archive.infolist():
         if member.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
             # Python would decompress it without a size limit.
@@ -278,12 +290,16 @@ def _entries_in_zip(archive: zipfile.ZipFile) -> Iterator[SubmittedFile]:
         if not member.filename.endswith(("/", "\\")):
             opener = None if stat.S_ISLNK(member.external_attr >> 16) else partial(archive.open, member)
             yield SubmittedFile(_parse_path(member.filename), member.file_size, opener)
+        elif with_folders:
+            yield _folder_entry(member.filename)
 
 
-def _entries_in_tar(archive: tarfile.TarFile) -> Iterator[SubmittedFile]:
+def _entries_in_tar(archive: tarfile.TarFile, *, with_folders: bool) -> Iterator[SubmittedFile]:
     for count, member in enumerate(archive):
         if count > ENTRIES_MAX or member.size < 0:
             raise UnreadableSubmission(f"the archive has more than {ENTRIES_MAX} entries, or a wrong size")
         if not member.isdir():
             opener = partial(archive.extractfile, member) if member.isreg() else None
             yield SubmittedFile(_parse_path(member.name), member.size, opener)
+        elif with_folders:
+            yield _folder_entry(member.name)

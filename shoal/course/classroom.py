@@ -55,7 +55,8 @@ def _describe_undecided_checks(grade: Grade) -> Sequence[str]:
         return grade.verdict.undecided
     names: dict[str, list[str]] = {}
     for mark in marks:
-        names.setdefault(mark.seen or mark.why, []).append(f'"{mark.name}"')
+        # The logs that follow the first line are on the student's page.
+        names.setdefault((mark.seen or mark.why).partition("\n")[0], []).append(f'"{mark.name}"')
     return [f"Undecided: {', '.join(checks)}: {seen.removesuffix('.')}." for seen, checks in names.items()]
 
 

@@ -70,6 +70,8 @@ async def check_condition_on_cluster(
         if set_up is not None:
             await set_up_and_execute_steps(set_up, testbed)
     except StepFailed as error:
+        if error.facts.is_unknown:
+            return ConditionOutcome(Verdict(undecided=(str(error),)))
         verdict, why = failed_condition_verdict(str(error)), NOT_STARTED
     else:
         named = await _with_stack_service_names(condition, testbed)
@@ -122,8 +124,9 @@ def outcome_given_gaps(
     if not seen:
         return ConditionOutcome(Verdict())
     lacks = "; ".join(gap.removesuffix(f": {REMEDY}") for gap in gaps)
-    reason = f"{condition.why} ({seen[0]}) This failure does not count yet, because {lacks}.{remedy}"
-    return ConditionOutcome(Verdict(undecided=(reason,)), hint=condition.hint)
+    summary, newline, log = seen[0].partition("\n")  # a long log must not push the gap out of the feedback
+    reason = f"{condition.why} ({summary}) This failure does not count yet, because {lacks}.{remedy}"
+    return ConditionOutcome(Verdict(undecided=(reason + newline + log,)), hint=condition.hint)
 
 
 async def _with_stack_service_names(condition: Condition, testbed: Testbed) -> Condition:

@@ -279,8 +279,7 @@ def open_image_grader(
     """Prepare the guest for a submission with a Dockerfile. Raises LabError, NodeError."""
     lab = lab_in_guest(job, job.seeds[0])
     guest = prepare_boot(job.file, lab, job.folder, job.files, trusts=job.trusts)
-    gaps = tuple(f'the grader has left out the file "{name}"' for name in job.omitted[:1])
-    return closing(ImageGrader(lab, guest, gaps, stop, show))
+    return closing(ImageGrader(lab, guest, job.omitted, stop, show))
 
 
 def _grade_images(

@@ -14,6 +14,7 @@ from os.path import commonpath
 from pathlib import Path, PurePosixPath
 
 from shoal.course.archives import (
+    EMPTY_FOLDER,
     PATH_BYTES_MAX,
     SubmissionFileListing,
     SubmittedFile,
@@ -94,7 +95,8 @@ def read_student_work(paths: Mapping[str, Path], name: str = "", lab: Lab | None
             required.append((ANSWERS,))
         for names in required:
             if files.keys().isdisjoint(names):
-                found = _format_paths(entry.path for entry in search.entries) or "no files"
+                listed = (entry.path for entry in search.entries if entry.path.name != EMPTY_FOLDER)
+                found = _format_paths(listed) or "no files"
                 search.remarks.append(f"The submission has no file {' or '.join(names)}. It has {found}.")
     for path in files:
         if any(str(above) in files for above in PurePosixPath(path).parents):
@@ -121,7 +123,8 @@ def write_files(files: Mapping[str, bytes], folder: Path) -> None:
     folder.mkdir()
     for name, content in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_bytes(content)
+        if PurePosixPath(name).name != EMPTY_FOLDER:
+            (folder / name).write_bytes(content)
     for path in (folder, *folder.rglob("*")):
         path.chmod(0o755)
 

@@ -27,7 +27,7 @@ ETC = (
 
 APT = """\
 APT::Update::Pre-Invoke {
-    "getent hosts deb.debian.org >/dev/null";
+    "getent hosts deb.debian.org >/dev/null || true";
     "echo 'This container uses the programs of your machine. For apt, pull the original image' >&2; exit 1";
 };
 """

@@ -141,10 +141,17 @@ def write_image(image: Image, recipe: SmallImageRecipe, folder: Path) -> None:
         shutil.copy(source, folder / name)
 
 
+def _write_missing_package_managers(folder: Path, image: str, *commands: str) -> None:
+    """Write commands that fail with the way to the original. Their lookup tells a grader what was missed."""
+    message = f"The built-in {image} has no packages. Get the original: docker pull {image}"
+    for command in commands:
+        archive = "dl-cdn.alpinelinux.org" if command == "apk" else "deb.debian.org"
+        script = f"#!/bin/sh\nnslookup {archive} >/dev/null 2>&1\necho '{message}' >&2\nexit 1\n"
+        write_executable(folder / "usr/bin" / command, script)
+
+
 def _write_alpine_files(folder: Path) -> None:
-    message = "The built-in alpine has no packages. Get the original: docker pull alpine"
-    lookup = "nslookup dl-cdn.alpinelinux.org >/dev/null 2>&1"  # tells a grader what the container has lacked
-    write_executable(folder / "usr/bin/apk", f"#!/bin/sh\n{lookup}\necho '{message}' >&2\nexit 1\n")
+    _write_missing_package_managers(folder, "alpine", "apk")
 
 
 def _write_hello_world_files(folder: Path) -> None:
@@ -171,6 +178,7 @@ def _nginx_recipe(packages: DebianPackageCache) -> SmallImageRecipe:
 
 
 def _write_nginx_files(folder: Path) -> None:
+    _write_missing_package_managers(folder, "nginx", "apk", "apt", "apt-get")
     for name in NGINX_FOLDERS:
         (folder / name).mkdir(parents=True)
     (folder / "etc/nginx/nginx.conf").write_text(NGINX_CONF)
@@ -194,6 +202,7 @@ def _redis_recipe(packages: DebianPackageCache) -> SmallImageRecipe:
 
 
 def _write_redis_files(folder: Path) -> None:
+    _write_missing_package_managers(folder, "redis", "apk", "apt", "apt-get")
     for name in ("redis-check-aof", "redis-sentinel"):  # one program, which looks at its name
         (folder / "usr/bin" / name).symlink_to("redis-server")
     (folder / "data").mkdir(exist_ok=True)

@@ -144,7 +144,7 @@ def prepare_boot(
         dict(file.files),
         folder,
         files,
-        accepts_own_python=not lab.images or "python:built-in" in lab.images,
+        lab.images,
     )
     return BootConfig(bare.kernel, paths, shared, date=DATE), setup
 

@@ -15,17 +15,22 @@ REMEDY = 'the teacher can add it to "{}" in lab.yaml'
 
 
 class GapRecord:
-    """Collects the facts. ``originals`` names the images that the lab has supplied."""
+    """Collects the facts. ``listed`` are the lab's `images`, and ``originals`` those that the guest has.
 
-    def __init__(self, originals: Collection[str], *, accepts_own_python: bool) -> None:
+    A lab of docker commands is written for the built-in images under their plain names. So a container of an
+    imitation counts only if its name has a version, or if the lab has asked for the original.
+    """
+
+    def __init__(self, originals: Collection[str], listed: Collection[str]) -> None:
+        self._listed = {str(parse_image_reference(name)) for name in listed}
+        self._accepts_own_python = not listed or f"python:{catalogue.TAG}" in self._listed
         self._originals = {str(parse_image_reference(name)) for name in originals}
-        self._accepts_own_python = accepts_own_python
         self._missing_images: dict[str, None] = {}
         self._build_tags: dict[str, None] = {}
         self._built_in_bases: dict[str, None] = {}
         self._missed_names: dict[str, None] = {}
-        self._versioned_images: dict[str, str] = {}
-        """The built-in images that containers have asked for with a version, by the containers' short ids."""
+        self._images_of_containers: dict[str, str] = {}
+        """The imitations that containers run, by the containers' short ids."""
         self._has_unsupported_build = False
         self.counts_lookups = True
         """Whether the names that containers look up are the submission's, and not those of a check."""
@@ -47,10 +52,11 @@ class GapRecord:
                 # A mistake fails on the original image, too.
                 for base in str(fields["built_in_bases"]).split() if self.last_build != "mistake" else ():
                     _remember(self._built_in_bases, base)
-            case "container.create" if len(self._versioned_images) < NAMES_MAX:
+            case "container.create" if len(self._images_of_containers) < NAMES_MAX:
                 name = _parsed(str(fields["image"]))
-                if name and name.digest_or_tag != "latest" and self._is_imitated(name):
-                    self._versioned_images[str(fields["id"])] = str(name)
+                is_specific = name and (name.digest_or_tag != "latest" or str(name) in self._listed)
+                if name and is_specific and self._is_imitated(name):
+                    self._images_of_containers[str(fields["id"])] = str(name)
 
     def describe(self, dead_containers: Collection[str], missed_packages: Collection[str]) -> Iterator[str]:
         """Yield a sentence for each gap. ``dead_containers`` are the ids of those that had an error."""
@@ -72,9 +78,9 @@ class GapRecord:
         for base in self._built_in_bases:
             if (name := _parsed(base)) and self._is_imitated(name):
                 yield base
-        for short_id, image in self._versioned_images.items():
+        for short_id, image in self._images_of_containers.items():
             has_died = any(container.startswith(short_id) for container in dead_containers)
-            if has_died or parse_image_reference(image).repository_name == "python":
+            if has_died or image in self._listed or parse_image_reference(image).repository_name == "python":
                 yield image
 
     def _is_imitated(self, name: ImageReference) -> bool:

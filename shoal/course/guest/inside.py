@@ -48,7 +48,7 @@ class LabGuest:
         self.folder = HOME / setup.folder
         self.testbed = GuestTestbed(CLUSTER, observes=False, times_output=False)
         originals = [tag for image in setup.images for tag in image.tags]
-        self.gaps = GapRecord(originals, accepts_own_python=setup.accepts_own_python)
+        self.gaps = GapRecord(originals, setup.listed_images)
         self.testbed.crash_logs.listeners.append(self.gaps.record_event)
         self.index = package_index.PackageIndex(WHEELS)
 

@@ -31,8 +31,8 @@ class GuestSetup:
     folder: str
     """The name of the student's folder."""
     files: Mapping[str, bytes]
-    accepts_own_python: bool
-    """Whether the lab means the grader's Python by the image `python` without a version."""
+    listed_images: tuple[str, ...]
+    """The lab's key `images`."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -51,6 +51,7 @@ class PackageIndex:
             case ["simple", name]:
                 project = project_name_of(name)
                 self._asked.pop(project, None)
+                self._fetched.discard(project)  # a later pip may want another version
                 if len(self._asked) < PROJECTS_MAX:
                     self._asked[project] = None
                 wheels = [wheel for wheel in self._wheels.values() if _project_of(wheel) == project]

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Callable, Mapping
+import re
+from collections.abc import Callable
 from functools import cached_property
 from threading import Event
 from typing import TypeVar
@@ -13,8 +14,11 @@ from shoal.course.grade import ConditionOutcome, failed_condition_verdict
 from shoal.course.guest import channel
 from shoal.course.guest.messages import Checked, GuestSetup, MetGaps
 from shoal.course.image.messages import BuildImages, Built, PlayCondition, RunTests, TestsEnded
+from shoal.course.image.omissions import describe_omissions
+from shoal.course.image.test_files import lab_files_for_tests
 from shoal.course.image.test_results import verdict_for_test
 from shoal.course.lab import WHOLE_COMMAND, Condition, Lab
+from shoal.course.script import shell
 from shoal.course.tries import DrawnCondition
 from shoal.guest.machine import BootConfig, GuestMachine
 from shoal.guest.messages import Play
@@ -29,24 +33,19 @@ Reply = TypeVar("Reply")
 class ImageGrader:
     """The guest of one submission. It boots on first use, and must be closed.
 
-    ``gaps`` are those that are known beforehand. ``show`` gets the output of the build and the tests.
+    ``omitted`` are the submitted files that it lacks. ``show`` gets the output of the build and the tests.
     """
 
     def __init__(
         self,
         lab: Lab,
         guest: tuple[BootConfig, GuestSetup],
-        gaps: tuple[str, ...] = (),
+        omitted: tuple[str, ...] = (),
         stop: Event | None = None,
         show: Callable[[bytes], None] = lambda output: None,
     ) -> None:
-        self._lab, (self._boot, self._setup), self._gaps, self._stop, self._show = (
-            lab,
-            guest,
-            gaps,
-            stop,
-            show,
-        )
+        self._boot, self._setup = guest
+        self._lab, self._omitted, self._stop, self._show = lab, omitted, stop, show
         self._machine: GuestMachine | None = None
         self._has_shown_build_log = False
         self.remark = ""
@@ -67,9 +66,10 @@ class ImageGrader:
             return ConditionOutcome(Verdict(undecided=(str(built),)))
         if built.failure:
             # One copy of the log is enough for the student.
-            seen, self._has_shown_build_log = "" if self._has_shown_build_log else built.failure, True
-            verdict = failed_condition_verdict(seen or "the build has failed")
-            return self._outcome(verdict, NOT_BUILT, built.gaps, built.troubles)
+            seen = built.failure.partition("\n")[0] if self._has_shown_build_log else built.failure
+            verdict, self._has_shown_build_log = failed_condition_verdict(seen), True
+            gaps = self._describe(built.gaps, only_named=built.is_mistake)
+            return self._outcome(verdict, NOT_BUILT, gaps, built.troubles)
         if condition.test:
             return self._outcome_of_test(condition)
         assert isinstance(condition, DrawnCondition), "tries.py gives each try its seed"
@@ -78,7 +78,7 @@ class ImageGrader:
         except channel.GuestFailed as error:
             return ConditionOutcome(Verdict(undecided=(str(error),)))
         self.last_log = checked.log
-        return self._outcome(checked.verdict, checked.why, checked.gaps, (), condition)
+        return self._outcome(checked.verdict, checked.why, self._describe(checked.gaps), (), condition)
 
     def _outcome_of_test(self, condition: Condition) -> ConditionOutcome:
         ended = self._tests_ended
@@ -87,20 +87,35 @@ class ImageGrader:
         verdict = verdict_for_test(condition.test, ended.cases, ended.problem)
         subject = "The test command" if condition.test == WHOLE_COMMAND else f"The test {condition.test}"
         why = "" if condition.why else f"{subject} must pass."
-        return self._outcome(verdict, why, ended.gaps, ended.troubles, condition)
+        gaps = (*self._describe(ended.gaps), *self._gaps_of_docker)
+        return self._outcome(verdict, why, gaps, ended.troubles, condition)
+
+    def _describe(self, met: MetGaps, *, only_named: bool = False) -> tuple[str, ...]:
+        omissions = describe_omissions(self._lab, self._setup.files, self._omitted, only_named=only_named)
+        return *channel.describe_gaps(met), *omissions
+
+    @cached_property
+    def _gaps_of_docker(self) -> tuple[str, ...]:
+        """What this machine's docker and Compose lack for the teacher's tests."""
+        assert self._lab.tests is not None, "only tests call docker"
+        texts = {**self._setup.lab_files, "": self._lab.tests.command.encode()}
+        uses_compose = any(re.search(rb"docker\W{1,4}compose\b(?!\.ya?ml)", text) for text in texts.values())
+        if uses_compose and shell.COMPOSE not in shell.docker_programs(texts):
+            return tuple(shell.describe_missing_tools([shell.COMPOSE], "the test command"))
+        return shell.outdated_clients(texts)
 
     def _outcome(
         self,
         verdict: Verdict,
         why: str,
-        met: MetGaps,
+        gaps: tuple[str, ...],
         troubles: tuple[str, ...],
         condition: Condition | None = None,
     ) -> ConditionOutcome:
         """Return an outcome in which no failure counts that a gap or Shoal's own trouble may explain."""
         if troubles:
             return ConditionOutcome(Verdict(undecided=troubles))
-        gaps = (*channel.describe_gaps(met), *self._gaps) if verdict.findings else ()
+        gaps = gaps if verdict.findings else ()
         explained = Condition(why=why) if why or condition is None else condition
         return outcome_given_gaps(gaps, explained, verdict)._replace(why=why)
 
@@ -108,7 +123,7 @@ class ImageGrader:
     def _built(self) -> Built | channel.GuestFailed:
         for image in self._lab.submitted_images:
             if posixpath.normpath(image.dockerfile) not in self._setup.files:
-                return Built(b"", f"the submission has no file {image.dockerfile}")
+                return Built(b"", f"the submission has no file {image.dockerfile}", is_mistake=True)
         try:
             built = self._boot_and_build()
         except channel.GuestFailed as error:
@@ -121,7 +136,7 @@ class ImageGrader:
     def _tests_ended(self) -> TestsEnded | channel.GuestFailed:
         assert self._lab.tests is not None, "the loader refuses a test without a command"
         count = sum(bool(condition.test) for condition in self._lab.all_check_conditions())
-        request = RunTests(self._lab.tests, _files_of_tests(self._lab, self._setup.lab_files), count)
+        request = RunTests(self._lab.tests, lab_files_for_tests(self._lab, self._setup.lab_files), count)
         try:
             # The seed 0 stalls no threads, so all students' programs run as on an idle machine.
             ended = self._play(request, 0, TestsEnded)
@@ -159,14 +174,3 @@ class ImageGrader:
         if not self._machine.takes_snapshot:
             self.close()
         return reply
-
-
-def _files_of_tests(lab: Lab, files: Mapping[str, bytes]) -> tuple[str, ...]:
-    """Return the lab's files, except those that would replace the student's own answer.
-
-    Many submissions have a requirements.txt, as the lab may have, and the tests may build them again.
-    """
-    assert lab.tests is not None
-    lists = [name for name in (lab.packages, lab.tests.packages) if isinstance(name, str)]
-    students = {*lists, *(image.dockerfile for image in lab.submitted_images)}
-    return tuple(name for name in files if name not in map(posixpath.normpath, students))

@@ -67,11 +67,11 @@ async def _build(guest: LabGuest, images: tuple[SubmittedImage, ...]) -> Built:
             crashes = guest.testbed.collect_new_node_crashes()
             troubles = [*(finding.sentence for finding in crashes.findings), *crashes.undecided]
             how = f"has not ended within {VIRTUAL_S_MAX:g} s" if ended.code is None else "has failed"
-            failure = f"the build of {image.dockerfile} {how}. Its log ends:\n{ended.last_lines(BUILD_LINES)}"
+            failure = f"the build of {image.dockerfile} {how}\nIts log ends:\n{ended.last_lines(BUILD_LINES)}"
             # Without an outcome, docker has refused the files before it asked the host.
             is_certain = guest.gaps.last_build in ("mistake", "")
             gaps = MetGaps() if is_certain else await guest.met_gaps(with_kernel=True)
-            return Built(log, failure, gaps, tuple(troubles))
+            return Built(log, failure, gaps, tuple(troubles), is_certain)
     guest.testbed.crash_logs.scan_new_lines()
     return Built(log)
 

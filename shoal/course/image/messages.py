@@ -28,6 +28,8 @@ class Built:
     gaps: MetGaps = MetGaps()  # noqa: RUF009 - it is frozen
     troubles: tuple[str, ...] = ()
     """Failures of Shoal's own hosts."""
+    is_mistake: bool = False
+    """Whether the build fails before it can depend on an image or a package."""
 
 
 @dataclass(frozen=True, slots=True)

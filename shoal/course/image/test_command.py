@@ -6,9 +6,11 @@ import asyncio
 import json
 import math
 import os
+import shlex
 import shutil
 import signal
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path, PurePosixPath
 
 import msgspec
@@ -19,14 +21,23 @@ from shoal.course.guest.messages import LAB_FOLDER, TESTS_PYTHON
 from shoal.course.image.messages import RunTests, TestsEnded
 from shoal.course.image.reporters.shoal_reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
 from shoal.course.image.student_commands import CommandEnded, environment_for, run_as_student
+from shoal.course.image.test_files import files_that_take_over
 from shoal.course.image.test_results import CASES_MAX, TestCase, TestRecord
 from shoal.course.lab import WHOLE_COMMAND
+from shoal.course.script.shell import describe_missing_tools
 from shoal.decoding import prepared
 from shoal.report.junit_cases import parse_junit
 
 PIPE, SUBMITTED = Path("/run/test-reports"), Path("/run/submitted-files.json")
-PYTEST_SETTINGS = ("conftest.py", "pytest.ini", ".pytest.ini", "pytest.toml", ".pytest.toml")
-"""The files of a submission that would change how the teacher's pytest runs."""
+PYTEST_SETTINGS = ("pytest.toml", "pytest.ini", ".pytest.ini", "pyproject.toml", "tox.ini", "setup.cfg")
+"""The files in which pytest looks for its settings, in its order."""
+MISSING_TOOLS, SHELL_START = Path("/run/missing-tools"), Path("/run/shell-start.sh")
+SHELL_START_TEXT = f"""command_not_found_handle() {{
+    echo "$1" >>{MISSING_TOOLS}
+    echo "$1: command not found" >&2
+    return 127
+}}
+"""
 JUNIT_BYTES_MAX = 16 << 20
 OUTPUT_LINES = 12
 
@@ -44,7 +55,7 @@ class TestCommand:
         self._guest, self._request, self._tests = guest, request, request.tests
         self._record = TestRecord()
         self._files_run: dict[str, None] = {}
-        self._unread = b""
+        self._unread, self._has_lost_report = b"", False
         self._has_progressed = asyncio.Event()
         self._running_pids: dict[str, int] = {}
         """The process of each running test that can be interrupted."""
@@ -62,27 +73,33 @@ class TestCommand:
         loop.remove_reader(pipe)
         self._read_reports(pipe)
         problem = self._read_junit_files() if self._tests.junit else ""
-        cases = [*self._record.cases.values(), self._case_of_command(ended)]
         deaths = find_deaths(await guest.testbed.read_container_output(others=True))
+        errors = [death for death in deaths if death.exit.is_error]
+        if errors:
+            self._record.fail_all_if_none_has_begun("the tests could not begin")
+        cases = [*self._record.cases.values(), self._case_of_command(ended)]
         for case in cases:
             if case.outcome == "failed":
                 case.message = "\n".join([case.message, *describe_deaths(_deaths_around(case, deaths))])
-        crashes = guest.testbed.collect_new_node_crashes()
+        crashes, gaps = (
+            guest.testbed.collect_new_node_crashes(),
+            await guest.met_gaps(with_kernel=bool(errors)),
+        )
+        lost = ["a report about a test is damaged"] if self._has_lost_report else []
         return TestsEnded(
             ended.output,
             tuple(cases),
-            problem or self._describe_end(ended),
+            "\n".join([problem or self._describe_end(ended), *describe_deaths(errors)]),
             tuple(self._files_run),
-            await guest.met_gaps(with_kernel=any(death.exit.is_error for death in deaths)),
-            (*(finding.sentence for finding in crashes.findings), *crashes.undecided),
+            replace(gaps, sentences=(*_missing_tools(), *gaps.sentences)),
+            (*(finding.sentence for finding in crashes.findings), *crashes.undecided, *lost),
         )
 
     def _add_lab_files(self) -> None:
-        """Copy the lab's files over the submission, and remove what could pass for their results."""
+        """Copy the lab's files over the submission, and remove what could pass for them or their results."""
         folder, submitted = self._guest.folder, dict(self._guest.setup.files)
-        for name in list(submitted):
-            if PurePosixPath(name).name in PYTEST_SETTINGS:
-                (folder / name).unlink()
+        for name in files_that_take_over(submitted, self._request.files):
+            (folder / name).unlink()
         for name in self._request.files:
             for path in (folder / name, *(folder / above for above in PurePosixPath(name).parents)):
                 if path.is_file():  # a folder of the lab may have the name of a submitted file
@@ -94,7 +111,20 @@ class TestCommand:
         for path in self._junit_files():
             path.unlink()
         give_to_student(folder)
+        SHELL_START.write_text(SHELL_START_TEXT)
+        MISSING_TOOLS.touch()
+        MISSING_TOOLS.chmod(0o622)
         SUBMITTED.write_text(json.dumps([str(folder / name) for name in submitted]))
+
+    def _pytest_settings(self) -> Path:
+        """Return the teacher's settings of pytest, or an empty file. The student's could deselect tests."""
+        own = [path for path in map(PurePosixPath, self._request.files) if path.name in PYTEST_SETTINGS]
+        if own:
+            return self._guest.folder / min(
+                own, key=lambda path: (len(path.parts), PYTEST_SETTINGS.index(path.name))
+            )
+        (empty := self._guest.folder / ".shoal-pytest.ini").write_text("")
+        return empty
 
     def _environment(self) -> dict[str, str]:
         environment = environment_for(self._guest.testbed.node_names()[0])
@@ -103,6 +133,8 @@ class TestCommand:
             "LD_LIBRARY_PATH": os.environ["LD_LIBRARY_PATH"],
             "PYTHONUNBUFFERED": "1",
             "PYTEST_PLUGINS": "shoal_pytest_reporter",
+            "PYTEST_ADDOPTS": f"-c {shlex.quote(str(self._pytest_settings()))}",
+            "BASH_ENV": str(SHELL_START),
             PIPE_VARIABLE: str(PIPE),
             SUBMITTED_VARIABLE: str(SUBMITTED),
         }
@@ -112,7 +144,11 @@ class TestCommand:
             self._unread += os.read(pipe, 1 << 20)
         *lines, self._unread = self._unread.split(b"\n")
         for line in lines:
-            report = msgspec.json.decode(line, type=prepared(_Report))
+            try:
+                report = msgspec.json.decode(line, type=prepared(_Report))
+            except msgspec.DecodeError:
+                self._has_lost_report = True
+                continue
             if report.event == "ran":
                 self._files_run[os.path.relpath(report.message, self._guest.folder)] = None
                 continue
@@ -132,7 +168,7 @@ class TestCommand:
             try:
                 await asyncio.wait_for(self._has_progressed.wait(), wait_s)
             except TimeoutError:
-                self._record.fail_running_tests(f"it has not ended within {limit_s:g} s")
+                self._record.fail_current_tests(f"it has not ended within {limit_s:g} s")
                 if not self._running_pids:
                     return
                 while self._running_pids:
@@ -171,8 +207,14 @@ class TestCommand:
         how = "was stopped at its timeout" if ended.code is None else f"has exited with code {ended.code}"
         lines = ended.last_lines(OUTPUT_LINES)
         return (
-            f"The command {how}. Its last lines:\n{lines}" if lines else f"The command {how}, without output."
+            f"The command {how}.\nIts last lines:\n{lines}"
+            if lines
+            else f"The command {how}, without output."
         )
+
+
+def _missing_tools() -> list[str]:
+    return describe_missing_tools(MISSING_TOOLS.read_text(errors="replace").splitlines(), "the test command")
 
 
 def _deaths_around(case: TestCase, deaths: list[Death]) -> list[Death]:

@@ -59,10 +59,20 @@ class TestRecord:
             case.outcome = "passed" if case.outcome == "running" else case.outcome
             case.ended = self._last_end = at
 
-    def fail_running_tests(self, message: str) -> None:
-        """Record that the tests which are running have failed, however they end."""
-        for case in self.cases.values():
-            if case.outcome == "running":
+    def fail_current_tests(self, message: str) -> None:
+        """Fail the running tests, however they end. If none runs, the set-up of the next class hangs."""
+        current = [case for case in self.cases.values() if case.outcome == "running"]
+        planned = [case for case in self.cases.values() if case.outcome == "planned"]
+        if planned and not current:
+            group = planned[0].name.rpartition(".")[0]
+            current = [case for case in planned if case.name.startswith(f"{group}.")]
+        for case in current:
+            case.outcome, case.message = "failed", message
+
+    def fail_all_if_none_has_begun(self, message: str) -> None:
+        """Fail the planned tests, if the command has ended before the first of them."""
+        if all(case.outcome == "planned" for case in self.cases.values()):
+            for case in self.cases.values():
                 case.outcome, case.message = "failed", message
 
 

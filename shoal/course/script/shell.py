@@ -93,6 +93,15 @@ def environment(home: Path, hosts: Path, programs: Path) -> dict[str, str]:
     }
 
 
+def describe_missing_tools(commands: Collection[str], caller: str) -> list[str]:
+    """Describe the common tools among the unknown ``commands``, with the way to install each."""
+    return [
+        f"the grader has no {name}, which {caller} has used: "
+        + (compose_binary.install_instructions() if name == COMPOSE else install_command(TOOLS[name]))
+        for name in sorted({COMPOSE, *TOOLS}.intersection(commands))
+    ]
+
+
 class ScriptMonitor:
     """Collects a script's output and the tools that it has missed, and tells when it must end."""
 
@@ -145,11 +154,7 @@ class ScriptMonitor:
 
     def missing_tools(self) -> list[str]:
         """Describe each common tool that the script has called in vain, with the way to install it."""
-        return [
-            f"the grader has no {name}, which {SCRIPT} has used: "
-            + (compose_binary.install_instructions() if name == COMPOSE else install_command(TOOLS[name]))
-            for name in sorted(self._missing)
-        ]
+        return describe_missing_tools(self._missing, SCRIPT)
 
     def notes_for_student(self, warnings: Collection[str] = ()) -> list[str]:
         """Return the first error lines, except the cluster's ``warnings``, and why it was stopped."""

@@ -21,6 +21,10 @@ def _name_of(node_id: str) -> str:
     return f"{file.removesuffix('.py').replace('/', '.')}.{names.replace('::', '.')}{bracket}{parameters}"
 
 
+def pytest_ignore_collect(collection_path: Any) -> bool | None:
+    return shoal_reporter.is_submitted(collection_path) or None
+
+
 def pytest_collection_finish(session: Any) -> None:
     for item in session.items:
         shoal_reporter.report("plan", _name_of(item.nodeid))

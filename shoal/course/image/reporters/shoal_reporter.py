@@ -5,6 +5,7 @@ Each report is a line of JSON in a named pipe, so nothing that runs later can ta
 
 from __future__ import annotations
 
+import functools
 import json
 import os
 import signal
@@ -17,7 +18,7 @@ from typing import Any
 
 PIPE_VARIABLE, SUBMITTED_VARIABLE = "SHOAL_TEST_REPORTS", "SHOAL_SUBMITTED_FILES"
 MESSAGE_CHARACTERS_MAX = 600
-"""Keeps a line below PIPE_BUF, so that the lines of parallel tests do not mix."""
+"""Keeps a usual line below PIPE_BUF, so that the lines of parallel tests do not mix."""
 FOLDER = os.getcwd()
 
 
@@ -29,7 +30,9 @@ def report(event: str, test: str = "", message: str = "") -> None:
     """Send one report. ``test`` is a dotted name."""
     if test.partition(".")[0] == "__main__":  # the same name as with `python -m unittest`
         test = test.replace("__main__", os.path.basename(sys.argv[0]).removesuffix(".py"), 1)
-    line = json.dumps({"event": event, "test": test, "message": message[:MESSAGE_CHARACTERS_MAX]})
+    fields = {"event": event, "test": test, "message": message[:MESSAGE_CHARACTERS_MAX]}
+    # A message can quote half of a surrogate pair from the student's answer, which is not valid JSON.
+    line = json.dumps({key: text.encode(errors="backslashreplace").decode() for key, text in fields.items()})
     pipe = os.open(os.environ[PIPE_VARIABLE], os.O_WRONLY | os.O_APPEND)
     try:
         os.write(pipe, f"{line}\n".encode())
@@ -42,7 +45,7 @@ def describe_error(error: BaseException) -> str:
     frames = [
         frame
         for frame in traceback.extract_tb(error.__traceback__)
-        if os.path.abspath(frame.filename).startswith(FOLDER + os.sep) and not frame.filename.startswith("<")
+        if _is_in_folder(frame.filename) and not frame.filename.startswith("<")
     ]
     text = f"{type(error).__name__}: {error}"
     if not frames:
@@ -51,11 +54,24 @@ def describe_error(error: BaseException) -> str:
     return f"{place}: {(frames[-1].line or '')[:150]}\n{text}"
 
 
+@functools.cache
+def _submitted_files() -> frozenset[str]:
+    with open(os.environ[SUBMITTED_VARIABLE]) as file:
+        return frozenset(json.load(file))
+
+
+def is_submitted(path: str | os.PathLike[str]) -> bool:
+    """Return whether a file is the student's, and not the teacher's."""
+    return os.path.abspath(path) in _submitted_files()
+
+
 def install() -> None:
     """Begin to report. Python calls this at its start, through a .pth file."""
     if PIPE_VARIABLE in os.environ:
-        with open(os.environ[SUBMITTED_VARIABLE]) as file:
-            _guard_against(frozenset(json.load(file)))
+        _submitted_files()
+        finders: list[Any] = sys.meta_path
+        finders.insert(finders.index(PathFinder), _SubmittedModulesLast)
+        sys.addaudithook(_report_submitted_scripts)
         _follow_unittest()
 
 
@@ -73,33 +89,42 @@ def begin_test(test: str) -> None:
         report("start", test, str(os.getpid()))
 
 
-def _guard_against(submitted: frozenset[str]) -> None:
-    """Prefer every other module to one of the submission, and report those of its files that still run."""
+class _SubmittedModulesLast:
+    """Lets only the tests themselves import a submitted module, and only if no other has its name.
 
-    class OtherModulesFirst:
-        @staticmethod
-        def find_spec(name: str, path: Sequence[str] | None = None, _: object = None) -> ModuleSpec | None:
-            found = PathFinder.find_spec(name) if path is None else None
-            if found is None or os.path.abspath(found.origin or "") not in submitted:
-                return None
-            folders = {os.path.dirname(file) for file in submitted}
-            return PathFinder.find_spec(
-                name, [entry for entry in sys.path if os.path.abspath(entry) not in folders]
-            )
+    So a submission can neither replace a library, nor add one that a library tries, nor add tests.
+    """
 
-    def audit(event: str, arguments: tuple[Any, ...]) -> None:
-        if event == "exec":
-            file = getattr(arguments[0], "co_filename", "")
-        elif event == "import":  # only an extension module has its file here
-            file = arguments[1]
-        else:
-            return
-        if file and os.path.abspath(file) in submitted:
-            report("ran", message=os.path.abspath(file))
+    @staticmethod
+    def find_spec(name: str, path: Sequence[str] | None = None, _: object = None) -> ModuleSpec | None:
+        found = PathFinder.find_spec(name, path)
+        if found is None or not found.origin or not is_submitted(found.origin):
+            return None
+        outside = [entry for entry in sys.path if not _is_in_folder(entry)]
+        if path is None and (other := PathFinder.find_spec(name, outside)):
+            return other
+        if not _is_imported_by_tests():
+            raise ModuleNotFoundError(f"No module named {name!r}", name=name)
+        report("ran", message=os.path.abspath(found.origin))
+        return found
 
-    finders: list[Any] = sys.meta_path
-    finders.insert(finders.index(PathFinder), OtherModulesFirst)
-    sys.addaudithook(audit)
+
+def _is_in_folder(path: str) -> bool:
+    return (os.path.abspath(path) + os.sep).startswith(FOLDER + os.sep)
+
+
+def _is_imported_by_tests() -> bool:
+    """Return whether the running import comes from a file in the tests' folder, or from the command line."""
+    for frame, _ in traceback.walk_stack(sys._getframe(2)):
+        package = frame.f_globals.get("__name__", "").partition(".")[0]
+        if package not in ("importlib", "_frozen_importlib", "_frozen_importlib_external", "runpy"):
+            return _is_in_folder(frame.f_globals.get("__file__") or FOLDER)
+    return True
+
+
+def _report_submitted_scripts(event: str, arguments: tuple[Any, ...]) -> None:
+    if event == "exec" and is_submitted(file := getattr(arguments[0], "co_filename", "")):
+        report("ran", message=os.path.abspath(file))
 
 
 def _follow_unittest() -> None:

@@ -8,6 +8,8 @@ import pytest
 
 from shoal.course.guest.gaps import GapRecord
 from shoal.course.guest.package_index import PackageIndex
+from shoal.course.image.omissions import describe_omissions
+from shoal.course.load import LabFile
 from shoal.node.builder.account import BuildAccount
 from shoal.node.builder.dockerfile import (
     InstructionError,
@@ -48,12 +50,13 @@ def missing(image: str) -> dict[str, str]:
         ([create("redis:8")], True, "imitation of the image redis:8"),
         ([create("redis:8")], False, ""),
         ([create("nginx")], True, ""),
+        ([create("ubuntu")], False, "imitation of the image ubuntu"),
         ([build("built", tags="nginx:mine"), create("nginx:mine")], True, ""),
         ([{"event": "internet.missed", "name": "deb.debian.org"}], False, "has asked for deb.debian.org"),
     ],
 )
 def test_which_events_are_gaps(events, has_died: bool, gap: str) -> None:
-    record = GapRecord(["python:3.12"], accepts_own_python=True)
+    record = GapRecord(["python:3.12"], ["python:3.12", "python:built-in", "ubuntu"])
     for event in events:
         record.record_event(event)
     found = list(record.describe(["c0ffee123"] if has_died else [], []))
@@ -61,13 +64,13 @@ def test_which_events_are_gaps(events, has_died: bool, gap: str) -> None:
 
 
 def test_a_lab_that_lists_its_images_does_not_mean_the_python_of_the_grader() -> None:
-    record = GapRecord(["python:3.12"], accepts_own_python=False)
+    record = GapRecord(["python:3.12"], ["python:3.12"])
     record.record_event(build("built", "python"))
     assert "imitation of the image python " in next(record.describe([], []))
 
 
 def test_the_lookups_of_a_check_are_no_gaps() -> None:
-    record = GapRecord([], accepts_own_python=True)
+    record = GapRecord([], [])
     record.counts_lookups = False
     record.record_event({"event": "internet.missed", "name": "example.com"})
     assert not list(record.describe([], []))
@@ -104,6 +107,7 @@ def test_a_flag_of_buildkit_is_a_limitation() -> None:
     [
         (["simple/Web_Kit/", "files/web_kit-1-py3-none-any.whl"], True, []),
         (["simple/web-kit/"], False, ["web-kit"]),
+        (["simple/web-kit/", "files/web_kit-1-py3-none-any.whl", "simple/web-kit/"], True, ["web-kit"]),
         (["simple/flaks/"], True, ["flaks"]),
         (["simple/pip/"], False, []),
         (["simple/pip/"], True, ["pip"]),
@@ -127,3 +131,20 @@ def test_the_index_serves_only_its_wheels(tmp_path: Path) -> None:
     index = PackageIndex(tmp_path / "wheels")
     assert b'data-requires-python="&gt;=3.12"' in index.answer("/simple/modern/")[1]
     assert index.answer("/files/..%2Fprivate-1-py3-none-any.whl") is None
+
+
+@pytest.mark.parametrize(
+    ("line", "ignored", "is_mistake", "is_gap"),
+    [
+        ("COPY . .", "", False, True),
+        ("COPY . .", "node_modules", False, False),
+        ("COPY server.py .", "", False, False),
+        ("COPY . .\nCOPY sever.py .", "", True, False),
+        ("COPY ./node_* /app/", "", True, True),
+        ("COPPY . .", "", True, False),
+    ],
+)
+def test_a_file_that_is_left_out_matters_only_if_it_is_copied(line, ignored, is_mistake, is_gap) -> None:
+    lab = LabFile("own", "title: T\nsubmission: {}\ntests: {command: make, points: 1}").parse_with_seed(0)
+    files = {"Dockerfile": f"FROM python\n{line}".encode(), ".dockerignore": ignored.encode()}
+    assert bool(describe_omissions(lab, files, ["node_modules/.bin/tsc"], only_named=is_mistake)) == is_gap

@@ -99,7 +99,7 @@ checks: [{name: Exit code, points: 8, conditions: [{test: "*"}]}]
     forged = b'<testsuite><testcase name="forged"/></testsuite>'
     hand_in(tmp_path, {"ada": {"Dockerfile": b"FROM alpine:built-in", "out/b.xml": forged}})
     found = grade(tmp_path, "./lab")["grades"]["ada"]
-    assert (points_of(found), found["marks"][1]["seen"]) == ("10?8", "stale")
+    assert (points_of(found), found["marks"][1]["seen"].splitlines()[0]) == ("10?8", "stale")
 
 
 def test_the_example_lab_tells_its_solution_from_its_mistakes() -> None:

@@ -103,7 +103,10 @@ def test_a_build_gets_the_files_that_docker_would_get(tmp_path: Path) -> None:
     files = kept | {"dockerfile": b"FROM python", ".git/config": b"", "old/Dockerfile": b"FROM python"}
     write_files({f"repo-main/{name}": content for name, content in files.items()}, tmp_path / "ada")
     (tmp_path / "ada/repo-main/link").symlink_to("/etc/passwd")
+    (tmp_path / "ada/repo-main/data").mkdir()
     work = read_student_work({"": tmp_path / "ada"}, "store", lab_file(tmp_path).parse_with_seed(0))
+    write_files(work.files, tmp_path / "context")
+    assert list((tmp_path / "context/data").iterdir()) == []
     assert work.files.items() >= (kept | {"Dockerfile": b"FROM python"}).items()
     assert (".git/config" in work.files, work.omitted) == (False, ("link",))
 

@@ -12,11 +12,13 @@ import subprocess
 import sys
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from shoal.course.guest.packages import REPORTERS
 from shoal.course.image import test_results
 from shoal.course.image.reporters.shoal_reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
+from shoal.course.image.test_files import files_that_take_over
 
 pytestmark = pytest.mark.slow
 TESTS = """
@@ -34,6 +36,7 @@ class Store(unittest.TestCase):
     def test_skipped(self): pass
     @unittest.expectedFailure
     def test_known_weakness(self): self.fail()
+    def test_odd_answer(self): self.fail("\\ud800")
     def test_hangs(self):
         while True:
             try:
@@ -66,6 +69,7 @@ EXPECTED = {
     "test_wrong": ("failed", "test_kv.py, line 7: def test_wrong(self): self.assertEqual(1 + 1, 3)"),
     "test_error": ("failed", "KeyError: 'PORT'"),
     "test_one_part_wrong": ("failed", ""),
+    "test_odd_answer": ("failed", "\\ud800"),
     "test_hangs": ("failed", "has not ended in time"),
     "test_never_begins": ("failed", "no replica answers"),
     "test_leaves_nothing": ("failed", "no such container"),
@@ -101,7 +105,7 @@ def run(folder: Path, arguments, tests: str, submitted: dict[str, str]):
     done = subprocess.run([sys.executable, *arguments], cwd=work, env=environment, capture_output=True)
     assert done.returncode != -signal.SIGUSR1
     record, ran = test_results.TestRecord(), set()
-    for line in map(json.loads, reports.read_text().splitlines()):
+    for line in map(msgspec.json.decode, reports.read_text().splitlines()):
         if line["event"] == "ran":
             ran.add(Path(line["message"]).name)
         else:
@@ -148,3 +152,29 @@ def test_a_test_that_fails_once_has_failed() -> None:
     for event in ("start", "fail", "end", "start", "end"):
         record.record(event, "kv.test_put", "first" if event == "fail" else "", 0.0)
     assert result_of("test_put", list(record.cases.values())) == ("failed", "first")
+
+
+@pytest.mark.parametrize("runner", [("-m", "unittest"), RUNNERS["pytest"][:-1]])
+def test_a_submission_adds_neither_tests_nor_a_module_that_a_library_tries(runner, tmp_path: Path) -> None:
+    tests = "import pickle, unittest\nclass T(unittest.TestCase):\n def test_put(_): "
+    tests += "pickle._loads(b'cextra\\nx\\n.')"  # the library imports the module extra
+    stale = "import unittest\nclass T(unittest.TestCase):\n def test_get(_): pass"
+    cases, ran = run(tmp_path, runner, tests, {"test_mine.py": stale, "extra.py": "x = 1"})
+    assert "No module named 'extra'" in result_of("test_put", cases)[1]
+    assert (result_of("test_get", cases)[0], ran) == ("undecided", set())
+
+
+def test_submitted_files_that_would_take_the_place_of_the_tests_are_removed() -> None:
+    removed = ["test_kv/__init__.pyc", "test_kv.cpython-311-x86_64-linux-gnu.so", "app/conftest.py"]
+    removed += ["checks/__init__.py", "checks.py"]
+    kept = ["server.py", "app/__init__.py", "test_kv/data.json", "checks/mine.py"]
+    assert list(files_that_take_over(removed + kept, ["test_kv.py", "checks/api.py"])) == removed
+
+
+def test_a_set_up_that_hangs_fails_only_its_class() -> None:
+    record = test_results.TestRecord()
+    for name in ("kv.A.test_put", "kv.A.test_get", "kv.B.test_view"):
+        record.record("plan", name, "", 0.0)
+    record.fail_current_tests("too long")
+    record.fail_all_if_none_has_begun("a container has died")
+    assert [case.outcome for case in record.cases.values()] == ["failed", "failed", "planned"]
