@@ -127,9 +127,9 @@ def stop_thread(thread: int) -> None:
         _check_syscall_result(_libc.syscall(_TKILL, thread, _SIGSTOP), "tkill")
 
 
-def open_tree(source: str) -> int:
-    """Return a detached bind mount of a path and all mounts below it (open_tree(2), Linux 5.2)."""
-    flags = ctypes.c_uint(_OPEN_TREE_CLONE | os.O_CLOEXEC | _AT_RECURSIVE)
+def open_tree(source: str, *, is_recursive: bool = True) -> int:
+    """Return a detached bind mount of a path, by default with the mounts below it (open_tree(2))."""
+    flags = ctypes.c_uint(_OPEN_TREE_CLONE | os.O_CLOEXEC | (_AT_RECURSIVE if is_recursive else 0))
     return _check_syscall_result(_libc.syscall(_OPEN_TREE, _AT_FDCWD, os.fsencode(source), flags), source)
 
 

@@ -115,7 +115,8 @@ def _open_image_and_volume_folders(
     """
     flags = os.O_RDONLY | os.O_DIRECTORY
     try:
-        opened.callback(os.close, top := os.open(root, flags))
+        # Without the machine's folders, or a volume at /opt would get a copy of all that is installed there.
+        opened.callback(os.close, top := syscalls.open_tree(root, is_recursive=False))
         opened.callback(os.close, origin := syscalls.open_in_root(top, source["fills_from"], flags))
         opened.callback(os.close, volume := os.open(source["path"], flags))
         opened.callback(os.close, target := files.open_subpath(volume, source["subpath"] or ".", flags))

@@ -127,6 +127,7 @@ def test_mounts_below_usr(sh: Terminal, build: Build, tmp_path: Path) -> None:
     mounts = f"-v {tmp_path}:/usr/src/bound -v /usr/src/filled --tmpfs /opt/memory -w /usr/src"
     script = "cat bound/note filled/note; touch filled/new /opt/memory/new; touch /usr/new || true"
     assert sh(f"docker run --rm {mounts} built sh -c '{script}'") == "noted\nnoted"
+    assert sh("docker run --rm -v /usr/share built ls /usr/share") == "", "it gets no files of the machine"
     said = sh(f"docker run --rm --read-only {mounts} built sh -c '{script}'")
     assert sorted(said.splitlines()) == [
         "noted",
