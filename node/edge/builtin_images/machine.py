@@ -38,8 +38,9 @@ auth     sufficient pam_rootok.so
 auth     required   pam_deny.so
 account  required   pam_permit.so
 session  required   pam_permit.so
+password required   pam_unix.so
 """
-"""Root can become any other user (`su`); nobody else can. There are no passwords."""
+"""Root can become any other user (`su`); nobody else can. A password can be set, but opens nothing."""
 
 CHANGING = (
     "/etc/alternatives", "/etc/ld.so.cache", "/etc/localtime", "/etc/ssl/certs",

@@ -56,6 +56,8 @@ def write_python(python: PythonInterpreter, new: Path) -> None:
     """Add Python, its commands and the way to its packages to the image that is being built in ``new``."""
     for name in ("tools/bin", "usr/local/bin"):
         (new / name).mkdir(parents=True, exist_ok=True)
+    # A later stage copies this after `pip install --user`, which makes nothing if the machine has it all.
+    (new / "root/.local").mkdir(parents=True, exist_ok=True)
     _write_links_to_interpreter(python, new / "tools/bin")
     _write_environment(python, new)
     _write_commands(python, new)

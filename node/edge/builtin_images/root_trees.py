@@ -28,6 +28,7 @@ from ...runtime import catalogue
 from ...runtime.catalogue import Image
 from ..keeper.machine_folders import MachineFolders
 from . import machine, python_image, small_images
+from .accounts import write_account_settings
 from .interpreter import probe_interpreter
 from .layers import build_folder_once, cache_key, write_image_skeleton
 from .owned_folders import owned_folders_layer
@@ -214,6 +215,7 @@ def _build_image_from_machine_programs(
     def write(new: Path) -> None:
         write_image_skeleton(new, image)
         machine.copy_machine_files_into_image(new)
+        write_account_settings(new)
         for path in (*writable, *binds, *links):
             (place := new / path.relative_to("/")).parent.mkdir(parents=True, exist_ok=True)
             if path in links:

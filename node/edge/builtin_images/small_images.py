@@ -11,6 +11,7 @@ from shoal.advice.packages import install_command
 
 from ...errors import Unavailable
 from ...runtime.catalogue import Image
+from .accounts import write_account_commands
 from .layers import file_version, write_executable, write_image_skeleton
 from .programs import (
     DebianPackageCache,
@@ -23,6 +24,7 @@ from .programs import (
     program_version,
 )
 
+USR_FOLDERS = ("bin", "lib", "lib64", "local/bin", "local/lib", "local/sbin", "local/share", "share", "src")
 LINKS = {"bin": "usr/bin", "sbin": "usr/bin", "usr/sbin": "bin", "lib": "usr/lib", "lib64": "usr/lib64"}
 
 HELLO = """\
@@ -127,8 +129,8 @@ class SmallImageRecipe:
 def write_image(image: Image, recipe: SmallImageRecipe, folder: Path) -> None:
     """Write the files of a small image into ``folder``."""
     write_image_skeleton(folder, image)
-    for name in ("usr/bin", "usr/lib", "usr/lib64"):
-        (folder / name).mkdir()
+    for name in USR_FOLDERS:
+        (folder / "usr" / name).mkdir(parents=True)
     for name, target in LINKS.items():
         (folder / name).symlink_to(target)
     for name, program in recipe.programs.items():
@@ -136,6 +138,7 @@ def write_image(image: Image, recipe: SmallImageRecipe, folder: Path) -> None:
     for name in list_busybox_applets(recipe.programs["busybox"]):
         if name not in recipe.programs:
             (folder / "usr/bin" / name).symlink_to("busybox")
+    write_account_commands(folder)
     recipe.write_own_files(folder)
     for name, source in recipe.files.items():
         shutil.copy(source, folder / name)

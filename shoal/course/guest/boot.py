@@ -21,7 +21,7 @@ from shoal.course.lab_files import requirements_of
 from shoal.course.load import FILE, LabFile
 from shoal.course.script.shell import docker_programs, mentions
 from shoal.guest.archives import system
-from shoal.guest.archives.built_in import pack_built_in_images, pack_owned_folders
+from shoal.guest.archives.built_in import pack_built_in_images, pack_owned_folders, pack_pip
 from shoal.guest.archives.cpio import CachedArchive
 from shoal.guest.kernel.build import find_or_build_kernel
 from shoal.guest.machine import BootConfig
@@ -137,6 +137,8 @@ def prepare_boot(
     # Neither /opt nor the teacher's Python environment, which built-in images show on a live cluster.
     shared = [folder for folder in jail.FOLDERS if Path(folder).is_dir() and not Path(folder).is_symlink()]
     archives += pack_owned_folders(shared)
+    if Path(SYSTEM_PYTHON).exists():
+        archives += pack_pip(Path(SYSTEM_PYTHON))
     paths = [*bare.archives, *(archive.path for archive in archives), *layers]
     setup = GuestSetup(
         lab.cluster,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import stat
+import sys
 from collections.abc import Callable, Collection, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
@@ -14,8 +15,10 @@ from shoal.guest.inputs import RunInputHash, sha256_of_values
 from shoal.guest.kernel.build import CACHE
 from shoal.guest.messages import BUILT_IN
 from shoal.node.edge.builtin_images import machine
+from shoal.node.edge.builtin_images.interpreter import probe_interpreter
 from shoal.node.edge.builtin_images.owned_folders import SUPPLIED, owned_folders_layer
 from shoal.node.edge.builtin_images.programs import DebianPackageCache, find_installed_program
+from shoal.node.edge.builtin_images.python_image import pip_layer
 from shoal.node.edge.builtin_images.root_trees import (
     IMAGES_CACHE,
     MountableRootFileSystem,
@@ -47,7 +50,8 @@ class BuiltInImageArchives:
             paths = [path for path in map(Path, PACKAGE_LISTS) if path.exists()]
             for folder in self.shared:
                 paths += sorted(Path(folder).glob("lib/python3*/site-packages"))
-            state = sha256_of_values(self.shared, [path.stat().st_mtime_ns for path in paths])
+            folders = [archive.digest for archive in pack_owned_folders(self.shared)]
+            state = sha256_of_values(self.shared, folders, [path.stat().st_mtime_ns for path in paths])
             yield RunInputHash("machine", "shared", state, f"the programs in {', '.join(self.shared)}")
 
 
@@ -68,6 +72,9 @@ def pack_built_in_images(
                     bind.source for bind in tree.binds if not any(map(bind.source.is_relative_to, tops))
                 ]
                 shared |= {*map(str, tops), *map(str, others)}
+    if "python" in names:
+        for archive in pack_pip(python or Path(sys.executable)):
+            images.archives["python, in its pip"] = archive
     images.shared = sorted(shared)
     return images
 
@@ -85,13 +92,22 @@ def pack_owned_folders(shared: Collection[str]) -> list[CachedArchive]:
     return archives
 
 
+def pack_pip(python: Path) -> list[CachedArchive]:
+    """Pack the pip that the image python adds to an interpreter without one. Raises NodeError.
+
+    A guest that lacks this archive compiles pip itself, which is slow.
+    """
+    layer = pip_layer(probe_interpreter(python), IMAGES_CACHE)
+    return [_pack_parts(layer.name, {layer: f"{BUILT_IN}/{layer.name}"})] if layer else []
+
+
 def _pack_image(image: catalogue.Image, tree: MountableRootFileSystem) -> CachedArchive:
     """Pack a built-in image into a cached cpio archive.
 
-    Some images show the programs of this machine. For such an image, only its files in /etc, pip and any
+    Some images show the programs of this machine. For such an image, only its files in /etc and any
     downloaded packages are packed, and the guest assembles the rest.
     """
-    layer, *below = tree.layers
+    layer = tree.layers[0]
     parts = {layer: str(supplied_layer_folder(Path(BUILT_IN), image))}
     if tree.owned_folders:
         parts = {
@@ -102,7 +118,6 @@ def _pack_image(image: catalogue.Image, tree: MountableRootFileSystem) -> Cached
     if "netshoot" in layer.name:
         for package in _packages_of_netshoot():
             parts[package] = f"{BUILT_IN}/{package.name}"
-    parts |= {folder: f"{BUILT_IN}/{folder.name}" for folder in below}
     return _pack_parts(layer.name, parts)
 
 

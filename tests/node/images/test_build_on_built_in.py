@@ -81,7 +81,7 @@ def test_every_folder_is_writable(sh: Terminal, build: Build, base: str) -> None
         WORKDIR {folders[0]}
         COPY note .
         ADD note {folders[1]}/
-        RUN mkdir -p {folders[2]} {folders[3]} /usr/local/bin && cp note {folders[2]} && cp note {folders[3]}
+        RUN mkdir -p {folders[2]} {folders[3]} && cp note {folders[2]} && cp note {folders[3]}
         RUN printf '#!/bin/sh\\ncat "$@"' >show && chmod +x show && ln -s $PWD/show /usr/local/bin/of-a-test
         RUN rm /usr/bin/yes
         """
@@ -91,6 +91,26 @@ def test_every_folder_is_writable(sh: Terminal, build: Build, base: str) -> None
     sh("fails docker run --rm built ls /usr/bin/yes; test -e /usr/bin/yes")
     assert not any(Path(folder).exists() for folder in folders)
     assert build(dockerfile).count("Using cache") == 6
+
+
+@pytest.mark.usefixtures("further_ids")
+@pytest.mark.parametrize(
+    ("base", "commands"),
+    [
+        ("python", "useradd -m -u 1234 app && echo app:word | chpasswd"),
+        ("python", "adduser -u 1234 --disabled-password --gecos '' app"),
+        ("alpine:built-in", "adduser -D -u 1234 app"),
+        ("alpine:built-in", "addgroup -S -g 1234 app && adduser -S -G app -u 1234 -g 'An app' app"),
+        ("alpine:built-in", "groupadd -r --gid=1234 app && useradd -rm -g app --uid 1234 -s /bin/sh app"),
+    ],
+)
+def test_a_user_is_added(sh: Terminal, build: Build, base: str, commands: str) -> None:
+    steps = "COPY --chown=app:app note /usr/src/app/\nRUN chown app /opt\nUSER app"
+    build(f"FROM {base}\nRUN {commands}\n{steps}")
+    script = "touch /opt/new /usr/src/app/note ~/new; id; touch /usr/new 2>/dev/null || echo refused"
+    said = sh(f"docker run --rm built sh -c '{script}'")
+    assert said.startswith("uid=1234(app) gid=1234(app) ")
+    assert said.endswith("\nrefused")
 
 
 def test_the_deepest_folders_of_the_machine_are_writable(sh: Terminal) -> None:

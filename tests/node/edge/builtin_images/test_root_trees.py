@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.node.edge.builtin_images import programs, small_images, tools
+from shoal.node.edge.builtin_images import machine, programs, small_images, tools
 from shoal.node.edge.builtin_images.root_trees import MountableRootFileSystem, builtin_root_file_system
 from shoal.node.errors import Failed, Unavailable
 from shoal.node.runtime import catalogue
@@ -190,6 +190,14 @@ async def test_a_container_sees_programs_of_the_machine_but_nothing_of_its_peopl
     )
     assert "shadow" not in run(tree, folder, "ls /etc")
     assert run(tree, folder, "touch /etc/mine /tmp/mine /usr/mine; ls /usr/mine") == "/usr/mine\n"
+
+
+async def test_a_mount_in_usr_leaves_only_its_own_subfolder_read_only(
+    cache: Path, folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(machine, "mount_points", lambda: [Path("/usr/lib/wsl/drivers")])
+    script = "mkdir /usr/mine /usr/bin/mine /usr/share/mine; touch /usr/lib/mine 2>&1 || true"
+    assert run(await tree_of("host", cache), folder, script).endswith("Read-only file system\n")
 
 
 async def test_nginx_serves_its_folder_and_tells_who_asked(cache: Path, folder: Path) -> None:
