@@ -35,6 +35,7 @@ runs:
       - {do: ask, nodes: [<<other>>], body: *veto, why: *takes-veto}
       - &aborts {do: ask, nodes: [<<one>>], body: *commit, answer: &aborted {state: aborted}}
       - &nowhere {do: ask, body: *status, answer: *committed, fails: true, for: 3s}
+      - {do: ask, nodes: [<<other>>], body: *veto, why: *takes-veto, hint: A node that has voted no can still take a veto.}
   own-veto:
     script: [{do: ask, nodes: [<<one>>], body: *veto}, *aborts, *nowhere]
   no-faults:

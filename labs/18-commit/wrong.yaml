@@ -48,3 +48,7 @@ status waits when prepared:
       - "def status(message):\n    if states.get(message[\"txn\"]) == \"prepared\" and \"waited\" not in message:\n        return node.after(1, lambda: status(message | {\"waited\": True}))"
   loses: [A bad network]
   says: within 0.2 s
+any vote blocks a veto:
+  replace: [['states.get(message["txn"], "aborted") != "aborted"', 'message["txn"] in coordinators']]
+  loses: [All or none]
+  says: has voted no

@@ -130,6 +130,9 @@ checks:
       - why: <<client>> must be moved, and not replaced, so that it still sends its PIN.
         steps:
           - {do: exec, container: <<client>>, command: [ls, /etc/request]}
+      - why: <<server>> must be moved, and not replaced, so that it still keeps no log of the PINs.
+        inspect: {container: <<server>>, field: Config.Cmd}
+        contains: /dev/null
       - why: <<client>> gets no page from <<server>>.
         steps:
           - {do: expect, from: <<client>>, fetches: <<server>>, within: 5s}

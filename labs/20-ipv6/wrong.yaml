@@ -64,3 +64,7 @@ a new client:
   replace: [[docker network connect <<net>> <<client>>, "docker rm -f <<client>>; docker run -d --name <<client>> --network <<net>> alpine sleep infinity"]]
   loses: [The PIN is encrypted]
   says: not replaced
+a new server:
+  replace: [[docker network connect <<net>> <<server>>, "docker rm -f <<server>>; docker run -d --name <<server>> --network <<net>> nginx"]]
+  loses: [The PIN is encrypted]
+  says: keeps no log
