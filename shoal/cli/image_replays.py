@@ -17,14 +17,14 @@ def replay_check_of_image(
     place: StudentLabFolder, check: str | None, seed: int | None, number: int, *, as_json: bool
 ) -> None:
     """Play the try ``number`` of a check, which is given by its number or name. Raises LabError."""
-    from shoal.course.grading import lab_in_guest, open_image_grader
+    from shoal.course.image.grading import open_image_grader
     from shoal.course.tries import draw_try
     from shoal.node.model.visible import escape_control_characters
     from shoal.scenario.schema.descriptions import describe_step
 
     seed = place.student_seed if seed is None else seed
     job = place.create_grading_job(seed)
-    lab = lab_in_guest(job, seed)
+    lab = job.lab_in_guest(seed)
     assert lab.cluster is not None, "the loader gives a submission a host"
     playable = {
         (str(position), each.name): conditions

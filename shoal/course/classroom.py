@@ -22,9 +22,9 @@ from shoal.course.archives import UnreadableSubmission
 from shoal.course.earlier_work import migrate_old_submission
 from shoal.course.exports import Submission
 from shoal.course.grade import Grade
-from shoal.course.grading import TIME_LIMIT_S, GradingJob
 from shoal.course.guest.boot import fetch_supplies
 from shoal.course.isolation import grade_in_subprocess
+from shoal.course.job import TIME_LIMIT_S, GradingJob
 from shoal.course.lab import LabError
 from shoal.course.load import LabFile
 from shoal.course.students import STUDENT, derive_student_seed, is_same_name, parse_student_file

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import hashlib
 import sys
 import tempfile
 from collections.abc import Callable, Mapping
 from contextlib import closing
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from threading import Event
@@ -23,15 +21,12 @@ from shoal.course.grade import (
     Grade,
     LabCheckResult,
     failed_condition_verdict,
-    results_with_all_checks_skipped,
     run_lab_checks,
 )
 from shoal.course.guest.boot import prepare_boot
-from shoal.course.guest.messages import LAB_FOLDER
-from shoal.course.image.grader import ImageGrader
+from shoal.course.image.grading import grade_images
+from shoal.course.job import GradingJob
 from shoal.course.lab import Condition, Lab, LabError
-from shoal.course.lab_files import with_lab_folder
-from shoal.course.load import LabFile
 from shoal.course.program_checks import StudentProgramChecker
 from shoal.course.script.guest_cluster import GuestLabCluster
 from shoal.course.script.guest_messages import ScriptEnded
@@ -43,7 +38,6 @@ from shoal.course.tries import with_tries
 from shoal.guest.kernel.build import kernel_cache_entry
 from shoal.guest.kernel.source import KernelSource
 from shoal.guest.machine import GuestMachine
-from shoal.machine import timeouts
 from shoal.maelstrom.programs.compiled.builder import BuildError
 from shoal.maelstrom.programs.compiled.languages import COMPILERS
 from shoal.maelstrom.programs.launcher import StartError
@@ -51,9 +45,7 @@ from shoal.node.errors import Failed, NodeError, TimedOut
 from shoal.node.model.visible import escape_control_characters
 from shoal.simulator.kernel.fork_server import get_or_start_fork_server
 from shoal.simulator.stub_gaps import REMEDY
-from shoal.versions.code_digest import code_digest
 
-TIME_LIMIT_S = 60.0
 REAL_TIME = "This program runs in real time. So another run can give another grade."
 LOST_POINTS = "the answer has lost points in the simulation"
 OFFER = (
@@ -61,67 +53,6 @@ OFFER = (
     "on a slow machine."
 )
 NOT_BUILT = "Your program cannot be built."
-
-
-@dataclass(frozen=True, slots=True)
-class GradingJob:
-    """All inputs that determine a grade. It can be pickled and sent to another machine."""
-
-    file: LabFile
-    student: str
-    seeds: tuple[int, ...]
-    """The student's own seed, then further seeds with which a program must also pass."""
-    files: Mapping[str, bytes]
-    notes: tuple[str, ...] = ()
-    """Notes that both the student and the teacher see."""
-    trusts: bool = False
-    """Whether to run the submission even on a machine that cannot create jails."""
-    time_limit_s: float = TIME_LIMIT_S
-    """The timeout of answer.sh, in real seconds."""
-    confirms_failures: bool = False
-    """Whether real programs must confirm each point that answer.sh loses. A stub can differ unnoticed."""
-    builds_kernel: bool = True
-    """Whether a second run with real programs is worth building the guest kernel."""
-    omitted: tuple[str, ...] = ()
-    """The submitted files that are not among ``files``, because they are links or exceed the limits."""
-    supplies: str = ""
-    """A hash of the lab's images and packages, so that they are part of the cache key."""
-
-    @property
-    def folder(self) -> str:
-        """The name of the student's folder, after which Compose names a project."""
-        return f"lab-{self.file.name}"
-
-    @property
-    def cache_key(self) -> str:
-        """A hash of this job, Shoal's code and the timeout factor, which is the cache key of the grade."""
-        inputs = code_digest(), timeouts.timeout_scale_factor(), self
-        return hashlib.sha256(msgspec.json.encode(inputs)).hexdigest()
-
-    def make_grade(
-        self, lab: Lab, check_marks: tuple[LabCheckResult, ...], *notes: str, remark: str = ""
-    ) -> Grade:
-        """Build the submission's Grade from the results of its checks.
-
-        ``notes`` are shown to the student. ``remark`` is shown to both the student and the teacher.
-        """
-        remarks = tuple(map(escape_control_characters, filter(None, (*self.notes, remark))))
-        answers = parse_key_value_lines(self.files.get(ANSWERS, b""))
-        return Grade(
-            lab=lab.title,
-            student=self.student,
-            seed=self.seeds[0],
-            marks=check_marks,
-            notes=(*remarks, *map(escape_control_characters, notes)),
-            remarks=remarks,
-            answers={key: escape_control_characters(answers.get(key, "")) for key in lab.facts},
-            digest=self.cache_key,
-        )
-
-    def make_grade_with_checks_skipped(self, because: str) -> Grade:
-        """Return the job's Grade with every check marked "not checked", for the given reason."""
-        lab = self.file.parse_with_seed(self.seeds[0])
-        return self.make_grade(lab, results_with_all_checks_skipped(lab, because))
 
 
 class Grading(msgspec.Struct, frozen=True):
@@ -257,7 +188,7 @@ def grade_in_guest(
     """Grade the answer to a lab that no simulation can play. Raises LabError if it cannot run here."""
     try:
         if job.file.parse_with_seed(job.seeds[0]).submission:
-            result = _grade_images(job, stop, show, progress)
+            result = grade_images(job, stop, show, progress)
         else:
             grading = _grade_with_real_programs(job, stop)
             show(grading.output)
@@ -268,42 +199,9 @@ def grade_in_guest(
     return msgspec.structs.replace(result, digest="") if result.needs_review else result
 
 
-def lab_in_guest(job: GradingJob, seed: int) -> Lab:
-    """Return the job's lab for a seed, with the paths that its files have in the guest."""
-    return with_lab_folder(job.file.parse_with_seed(seed), LAB_FOLDER)
-
-
-def open_image_grader(
-    job: GradingJob, stop: Event | None = None, show: Callable[[bytes], None] = lambda text: None
-) -> closing[ImageGrader]:
-    """Prepare the guest for a submission with a Dockerfile. Raises LabError, NodeError."""
-    lab = lab_in_guest(job, job.seeds[0])
-    guest = prepare_boot(job.file, lab, job.folder, job.files, trusts=job.trusts)
-    return closing(ImageGrader(lab, guest, job.omitted, stop, show))
-
-
-def _grade_images(
-    job: GradingJob, stop: Event | None, show: Callable[[bytes], None], progress: Callable[[str], None]
-) -> Grade:
-    """Grade a Dockerfile. A check keeps its result of the first seed with which it fails."""
-    answers, marks = parse_key_value_lines(job.files.get(ANSWERS, b"")), dict[str, LabCheckResult]()
-    with open_image_grader(job, stop, show) as grader:
-        for seed in job.seeds:
-            lab = lab_in_guest(job, seed)
-            assert lab.cluster is not None, "the loader gives a submission a host"
-            if seed != job.seeds[0]:  # the written answers are for the student's own values
-                answers = lab.correct_answers
-            examine = with_tries(partial(grader.check_condition, lab.cluster), lab, seed)
-            for mark in run_lab_checks(lab, answers, examine, progress):
-                kept = marks.setdefault(mark.name, mark) if seed == job.seeds[0] else marks.get(mark.name)
-                if kept and (kept.state == "passed" or (kept.undecided and mark.state == "failed")):
-                    marks[mark.name] = mark
-    return job.make_grade(lab_in_guest(job, job.seeds[0]), tuple(marks.values()), remark=grader.remark)
-
-
 def _grade_with_real_programs(job: GradingJob, stop: Event | None) -> Grading:
     """Grade answer.sh in the guest kernel. Raises NodeError if this machine cannot start one."""
-    lab = lab_in_guest(job, job.seeds[0])
+    lab = job.lab_in_guest(job.seeds[0])
     boot, setup = prepare_boot(job.file, lab, job.folder, job.files, trusts=job.trusts)
     with GuestMachine(boot, cancelled=stop) as machine:
         cluster = GuestLabCluster(machine, tuple(boot.shared))

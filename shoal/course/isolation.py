@@ -25,7 +25,8 @@ from threading import Event
 import msgspec
 
 from shoal.course.grade import Grade
-from shoal.course.grading import Grading, GradingJob, grade_in_guest, grade_in_jails, regrade_if_needed
+from shoal.course.grading import Grading, grade_in_guest, grade_in_jails, regrade_if_needed
+from shoal.course.job import GradingJob
 from shoal.course.lab import LabError
 from shoal.decoding import prepared
 from shoal.machine import timeouts

@@ -11,7 +11,8 @@ from pathlib import Path
 
 from shoal.course.archives import is_ignored
 from shoal.course.grade import Grade, satisfies_condition
-from shoal.course.grading import GradingJob, grade
+from shoal.course.grading import grade
+from shoal.course.job import GradingJob
 from shoal.course.lab import Lab, LabError
 from shoal.course.lab_files import read_folder
 from shoal.course.leaks import find_leaked_answers

@@ -27,7 +27,7 @@ from shoal.course.archives import UnreadableSubmission
 from shoal.course.cluster_checks import check_condition_on_cluster, initial_cluster_state
 from shoal.course.earlier_work import migrate_old_submission
 from shoal.course.grade import Examine, Grade, run_lab_checks
-from shoal.course.grading import GradingJob
+from shoal.course.job import GradingJob
 from shoal.course.lab import Lab, LabError
 from shoal.course.lab_files import STARTER, read_folder, with_lab_folder
 from shoal.course.load import LABS, LabFile, find, load, read_text

@@ -81,10 +81,8 @@ class TestCommand:
         for case in cases:
             if case.outcome == "failed":
                 case.message = "\n".join([case.message, *describe_deaths(_deaths_around(case, deaths))])
-        crashes, gaps = (
-            guest.testbed.collect_new_node_crashes(),
-            await guest.met_gaps(with_kernel=bool(errors)),
-        )
+        crashes = guest.testbed.collect_new_node_crashes()
+        gaps = await guest.met_gaps(with_kernel=bool(errors))
         lost = ["a report about a test is damaged"] if self._has_lost_report else []
         return TestsEnded(
             ended.output,
