@@ -32,6 +32,7 @@ checks:
             write: {put: "/kvs/{key}", json: {value: "{value}"}, failed: 503}
             read: {get: "/kvs/{key}", value: $.value, absent: 404}
             carry: token
+            every: 200ms
             settle: 10s
         chaos: [{containers: [r1, r2, r3], do: [partition, delay]}]
         for: 8s

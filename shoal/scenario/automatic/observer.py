@@ -64,7 +64,7 @@ class ProgramObserver:
         prober = self.new_prober(self.scenario().settle_s)
         await prober.watch_containers(only_restarts=True)
         await workload.stop_and_do_final_reads(
-            self.watches.describe_competing_leaders, self.say, self._is_intact
+            self.watches.describe_competing_leaders, self.say, self.is_intact
         )
         outcomes = await prober.try_workload(await self.read_facts(), workload)
         self._of_traffic += outcomes
@@ -77,7 +77,7 @@ class ProgramObserver:
         if self.parties.tests_programs:
             await prober.watch_containers(only_restarts=True)
         await traffic.stop_and_do_final_reads(
-            self.watches.describe_competing_leaders, self.say, self._is_intact
+            self.watches.describe_competing_leaders, self.say, self.is_intact
         )
         if self.parties.tests_programs:
             self._of_last_end = await prober.watch_containers()
@@ -137,7 +137,7 @@ class ProgramObserver:
             sentence += f". {min(suspects)} has never talked to another container: check its list of peers"
         return with_context(facts, replace(finding, sentence=sentence), suspects)
 
-    async def _is_intact(self, since: float) -> bool:
+    async def is_intact(self, since: float) -> bool:
         """Return whether no fault has been in force, and no server has been down, since a time."""
         facts = await self.read_facts()
         if any(fault.may_last or fault.ended > since + CLOCK_ERROR_S for fault in facts.faults):

@@ -67,7 +67,9 @@ async def _play_and_clean_up(run: Run) -> bool:
         on_hosts = replace(run.scenario, nodes=len(run.testbed.node_names()), timeline=tuple(steps))
         is_whole = await _execute_in_order(run, with_one_target_per_step(on_hosts, 0))
         if is_whole:
-            await run.traffic.stop_and_do_final_reads(run.watches.describe_competing_leaders)
+            await run.traffic.stop_and_do_final_reads(
+                run.watches.describe_competing_leaders, is_intact=run.automatic.is_intact
+            )
     finally:
         for fault in reversed(run.faults.active_faults()):
             if isinstance(fault.step, model.LifecycleStep | model.CommandStep) and model.fault_duration_of(
