@@ -15,8 +15,8 @@ the token is ignored:
   replace: [['body.get("token") or {}', "{}"]]
   loses: [Consistent in partitions]
   says: older than one that it knows of
-a stamp without the other replicas' writes:
-  replace: [["[sum(clock.values()), NAME]", "[clock[NAME], NAME]"]]
+an older write wins:
+  replace: [["entry[0] > entries[key][0]", "entry[0] < entries[key][0]"]]
   loses: [Consistent in partitions]
   says: older than one that it knows of
 a replica gives up on its peer:
