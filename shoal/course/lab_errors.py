@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from shoal.course.image.lab_errors import find_image_lab_errors
+from shoal.course.image_lab_errors import find_image_lab_errors
 from shoal.course.lab import Condition, Lab, LabRunConfig
 from shoal.course.reasons import required_feedback_keys
 from shoal.course.rules import RULES

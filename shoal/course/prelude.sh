@@ -1,4 +1,4 @@
-# Runs before a student's answer.sh (script/shell.py). Fd 3 takes the names of unknown commands. In a
+# Runs before a student's answer.sh (shell.py). Fd 3 takes the names of unknown commands. In a
 # simulation, fd 4 is a socket that advances its time. Both move, to free the low numbers for the script.
 
 export DOCKER_HOST="unix://$SHOAL_HOSTS/node-1.sock"

@@ -89,7 +89,7 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
     shoal lab start ./lab-of-my-teacher
     """
     from shoal.course.load import find
-    from shoal.course.script.shell import find_docker
+    from shoal.course.shell import find_docker
     from shoal.course.students import STUDENT
     from shoal.course.workplace import TEXT, StudentLabFolder
 

@@ -19,7 +19,7 @@ from shoal.course.guest.messages import SYSTEM_PYTHON, GuestSetup
 from shoal.course.lab import Lab
 from shoal.course.lab_files import requirements_of
 from shoal.course.load import FILE, LabFile
-from shoal.course.script.shell import docker_programs, mentions
+from shoal.course.shell import docker_programs, mentions
 from shoal.guest.archives import system
 from shoal.guest.archives.built_in import pack_built_in_images, pack_owned_folders, pack_pip
 from shoal.guest.archives.cpio import CachedArchive

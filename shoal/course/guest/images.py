@@ -17,7 +17,7 @@ import msgspec
 from shoal.cluster.testbed.images.local_engines import LocalEngines
 from shoal.course.guest.packages import PythonTarget
 from shoal.course.lab import Lab, LabError
-from shoal.course.script.shell import mentions
+from shoal.course.shell import mentions
 from shoal.decoding import prepared
 from shoal.guest.archives.images import collect_original_image
 from shoal.guest.kernel.build import CACHE

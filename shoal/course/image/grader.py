@@ -9,6 +9,7 @@ from functools import cached_property
 from threading import Event
 from typing import TypeVar
 
+from shoal.course import shell
 from shoal.course.cluster_checks import outcome_given_gaps
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict
 from shoal.course.guest import channel
@@ -18,7 +19,6 @@ from shoal.course.image.omissions import describe_omissions
 from shoal.course.image.test_files import lab_files_for_tests
 from shoal.course.image.test_results import verdict_for_test
 from shoal.course.lab import WHOLE_COMMAND, Condition, Lab
-from shoal.course.script import shell
 from shoal.course.tries import DrawnCondition
 from shoal.guest.machine import BootConfig, GuestMachine
 from shoal.guest.messages import Play

@@ -14,7 +14,7 @@ from shoal.course.image.messages import BuildImages, Built, PlayCondition, RunTe
 from shoal.course.image.student_commands import environment_for, run_as_student
 from shoal.course.image.test_command import TestCommand
 from shoal.course.lab import SubmittedImage
-from shoal.course.script.shell import VIRTUAL_S_MAX
+from shoal.course.shell import VIRTUAL_S_MAX
 from shoal.guest.inside.device import GuestToHostConnection
 
 BUILD_LINES = 12

@@ -12,8 +12,8 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from shoal.course import shell
 from shoal.course.guest.inside import HOME, HOSTS, PROGRAMS, STUDENT_ID
-from shoal.course.script import shell
 from shoal.linux import syscalls
 
 LINE_CHARACTERS_MAX = 200

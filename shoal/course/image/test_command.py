@@ -24,7 +24,7 @@ from shoal.course.image.student_commands import CommandEnded, environment_for, r
 from shoal.course.image.test_files import files_that_take_over
 from shoal.course.image.test_results import CASES_MAX, TestCase, TestRecord
 from shoal.course.lab import WHOLE_COMMAND
-from shoal.course.script.shell import describe_missing_tools
+from shoal.course.shell import describe_missing_tools
 from shoal.decoding import prepared
 from shoal.report.junit_cases import parse_junit
 

@@ -10,12 +10,12 @@ from contextlib import ExitStack, suppress
 from dataclasses import replace
 from pathlib import Path
 
+from shoal.course import shell
 from shoal.course.cluster_checks import check_condition_on_cluster
 from shoal.course.guest.inside import HOME, HOSTS, PROGRAMS, STUDENT_ID, LabGuest, receive, serve_lab
 from shoal.course.guest.messages import Checked, MetGaps
-from shoal.course.script import shell
 from shoal.course.script.guest_messages import ScriptEnded
-from shoal.course.script.shell import PROCESSES_MAX, TOO_LONG, VIRTUAL_S_MAX, ScriptMonitor
+from shoal.course.shell import PROCESSES_MAX, TOO_LONG, VIRTUAL_S_MAX, ScriptMonitor
 from shoal.guest.inside.device import GuestToHostConnection
 from shoal.linux import syscalls
 from shoal.scenario.play.sequence import set_up_and_execute_steps

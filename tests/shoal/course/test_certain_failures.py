@@ -47,7 +47,7 @@ def test_a_gap_leaves_open_only_what_it_can_have_caused(script: str, points: str
 @pytest.mark.usefixtures("docker_cli")
 @pytest.mark.parametrize(("version", "is_undecided"), [((26, 1), True), ((28, 2), False)])
 def test_a_flag_that_is_newer_than_the_graders_docker_costs_no_point(version, is_undecided, monkeypatch):
-    monkeypatch.setattr("shoal.course.script.client_versions.read_program_version", lambda *_: version)
+    monkeypatch.setattr("shoal.course.client_versions.read_program_version", lambda *_: version)
     script = "docker network create --ipv4=false --ipv6 other\n"
     mark = grade_in_jails(job("2", {"answer.sh": script})).grade.marks[0]
     assert mark.undecided == is_undecided
@@ -127,7 +127,7 @@ def test_a_package_that_cannot_be_installed_costs_no_point_and_hides_no_wrong_su
 @pytest.mark.timeout(900)
 @pytest.mark.usefixtures("docker_cli", "guest_kernel")
 def test_an_outdated_docker_costs_no_point_with_real_programs_either(monkeypatch):
-    monkeypatch.setattr("shoal.course.script.client_versions.read_program_version", lambda *_: (26, 1))
+    monkeypatch.setattr("shoal.course.client_versions.read_program_version", lambda *_: (26, 1))
     found = grade(job("2", {"answer.sh": "docker network create --ipv4=false --ipv6 other\n"}))
     assert found.real_programs
     assert found.marks[0].undecided

@@ -1,4 +1,4 @@
-"""What a run of answer.sh has in a simulation and in the guest alike: its shell, programs and output."""
+"""What answer.sh has in a simulation and in the guest alike, and a lab's tests too: a shell and docker."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from pathlib import Path
 
 from shoal.advice.packages import install_command
 from shoal.cluster.live import compose_binary
+from shoal.course.client_versions import describe_outdated_clients, needed_version
 from shoal.course.lab import LabError
-from shoal.course.script.client_versions import describe_outdated_clients, needed_version
 from shoal.course.students import SCRIPT
 
-PRELUDE = Path(__file__).parents[1] / "prelude.sh"
+PRELUDE = Path(__file__).with_name("prelude.sh")
 VIRTUAL_S_MAX = 600.0
 TOO_LONG = f"it takes more than {VIRTUAL_S_MAX:g} virtual seconds"
 PROCESSES_MAX = 128
