@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from shoal.advice.suggestions import suggested_command
 from shoal.cli.output import print_json
 from shoal.cli.terminal import set_status_line
 
@@ -34,7 +35,8 @@ def replay_check_of_image(
     chosen = next((names for names in playable if check is None or check in names), None)
     if chosen is None:
         choices = ", ".join(f"{position} ({name})" for position, name in playable) or "none"
-        raise click.UsageError(f"the checks with a replay are: {choices}. `shoal lab run` repeats the tests")
+        again = suggested_command("lab run")
+        raise click.UsageError(f'the checks with a replay are: {choices}. "{again}" repeats the tests')
     if number > (tries := max(condition.tries for condition in playable[chosen])):
         raise click.UsageError(f"this check has no try {number}: its last is {tries}")
     plays: list[dict[str, Any]] = []
