@@ -51,8 +51,7 @@ def merge(other):
     for key, entry in other["data"].items():
         own = state["data"].get(key)
         if own is not None and BEHAVIOUR == "keeps-its-own":  # if the two are concurrent
-            is_new = not has_seen(state["clock"], {entry[1]: entry[2]})
-            wins = is_new and has_seen(other["clock"], {own[1]: own[2]})
+            wins = has_seen(entry[2], own[2])
         else:
             wins = own is None or entry > own
         if wins:
@@ -72,7 +71,7 @@ def serve(method, key, body):
         return 503, {"error": "Causal dependencies not satisfied; try again later"}
     if method == "PUT":
         clock[NAME] = clock.get(NAME, 0) + 1
-        state["data"][key] = [sum(clock.values()), NAME, clock[NAME], body["value"]]
+        state["data"][key] = [sum(clock.values()), NAME, dict(clock), body["value"]]
         save()
         for event in changed.values():
             event.set()
