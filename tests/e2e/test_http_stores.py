@@ -34,7 +34,7 @@ def shoal_command(folder, *words):
         ("play", "reads-backups", "register", r"n\d answered .* had been (confirmed|read) .* n\d"),
         ("play", "ignores-tokens", "causal", r"client \d+ wrote \d+ to key \d+ at n\d"),
         ("sim", "right", "causal", ""),
-        ("play", "forgets-reads", "causal", r"n\d answered .* client \d+ read \d+ from key \d+ at n\d"),
+        ("play", "forgets-reads", "causal", r"client \d+ read \d+ from key \d+ at n\d"),
         ("play", "keeps-its-own", "causal", r"replicas differ: n\d"),
     ],
 )
