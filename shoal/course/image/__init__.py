@@ -3,6 +3,6 @@
 grading.py is the entry. grader.py boots the guest, has the images built, and takes a snapshot. The
 teacher's tests, and each try of every other condition, start from that snapshot, so each replays alone.
 
-In the guest, in_guest.py builds and plays, and test_command.py runs the teacher's command. reporters/ run
-inside her Python, and test_results.py turns what they report into verdicts.
+In the guest, in_guest.py builds and plays, and teacher_command.py runs the teacher's command. reporters/ run
+inside her Python, and results.py turns what they report into verdicts.
 """

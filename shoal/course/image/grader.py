@@ -14,10 +14,10 @@ from shoal.course.cluster_checks import outcome_given_gaps
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict
 from shoal.course.guest import channel
 from shoal.course.guest.messages import Checked, GuestSetup, MetGaps
+from shoal.course.image.folder_files import lab_files_for_tests
 from shoal.course.image.messages import BuildImages, Built, PlayCondition, RunTests, TestsEnded
 from shoal.course.image.omissions import describe_omissions
-from shoal.course.image.test_files import lab_files_for_tests
-from shoal.course.image.test_results import verdict_for_test
+from shoal.course.image.results import verdict_for_test
 from shoal.course.lab import WHOLE_COMMAND, Condition, Lab
 from shoal.course.tries import DrawnCondition
 from shoal.guest.machine import BootConfig, GuestMachine

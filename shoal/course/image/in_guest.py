@@ -12,7 +12,7 @@ from shoal.course.guest.inside import LabGuest, receive, serve_lab
 from shoal.course.guest.messages import Checked, MetGaps
 from shoal.course.image.messages import BuildImages, Built, PlayCondition, RunTests
 from shoal.course.image.student_commands import environment_for, run_as_student
-from shoal.course.image.test_command import TestCommand
+from shoal.course.image.teacher_command import TestCommand
 from shoal.course.lab import SubmittedImage
 from shoal.course.shell import VIRTUAL_S_MAX
 from shoal.guest.inside.device import GuestToHostConnection

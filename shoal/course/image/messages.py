@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from shoal.course.guest.messages import GuestSetup, MetGaps
-from shoal.course.image.test_results import TestCase
+from shoal.course.image.results import TestCase
 from shoal.course.lab import Condition, LabTests, SubmittedImage
 from shoal.scenario.schema.model import Scenario
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import secrets
 import shlex
 import shutil
 import subprocess
@@ -14,7 +15,8 @@ import pytest
 from shoal.course.load import LABS
 from shoal.course.submissions import write_files
 from shoal.course.verify import solution_files, verify, wrong_answers
-from tests.shoal.course.handing_in import contents, grade, hand_in
+from tests.node.images.terminal import Terminal
+from tests.shoal.course.handing_in import GRADE, contents, grade, hand_in
 from tests.shoal.course.image.wheels import write_wheel
 from tests.support.warm_command import warm_shoal
 
@@ -100,6 +102,26 @@ checks: [{name: Exit code, points: 8, conditions: [{test: "*"}]}]
     hand_in(tmp_path, {"ada": {"Dockerfile": b"FROM alpine:built-in", "out/b.xml": forged}})
     found = grade(tmp_path, "./lab")["grades"]["ada"]
     assert (points_of(found), found["marks"][1]["seen"].splitlines()[0]) == ("10?8", "stale")
+
+
+def test_her_image_comes_from_her_engine_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    name, engine = f"course/base:{secrets.token_hex(4)}", Terminal(tmp_path / "engine")
+    lab = f"title: Base\nsubmission: {{tag: app}}\nimages: [{name}]\n"
+    lab += "tests: {command: docker run app, points: 2}"
+    write_files({"lab.yaml": lab.encode()}, tmp_path / "lab")
+    hand_in(tmp_path, {"ada": {"Dockerfile": f'FROM {name}\nCMD ["/busybox", "true"]'.encode()}})
+    refused = subprocess.run([*GRADE, "./lab", "class"], cwd=tmp_path, capture_output=True, text=True)
+    assert (refused.returncode, f"the image {name} is not available" in refused.stderr) == (1, True)
+    engine("shoal up -d --no-broker --hosts 1")
+    try:
+        engine(f"docker run --rm alpine:built-in tar -C /usr/bin -c busybox | docker import - {name}")
+        monkeypatch.setenv("DOCKER_HOST", engine("echo $DOCKER_HOST").strip())
+        monkeypatch.setenv("SHOAL_LOCAL_IMAGES", "true")
+        assert grade(tmp_path, "./lab")["grades"]["ada"]["points"] == 2
+    finally:
+        engine("shoal down")
+    assert "Fetching" not in grade(tmp_path, "./lab", "--out", "again")["told"]
+    assert contents(tmp_path / "again") == contents(tmp_path / "grades")
 
 
 def test_the_example_lab_tells_its_solution_from_its_mistakes() -> None:

@@ -18,11 +18,11 @@ import msgspec
 from shoal.course.dead_containers import Death, describe_deaths, find_deaths
 from shoal.course.guest.inside import LabGuest, give_to_student
 from shoal.course.guest.messages import LAB_FOLDER, TESTS_PYTHON
+from shoal.course.image.folder_files import files_that_take_over
 from shoal.course.image.messages import RunTests, TestsEnded
 from shoal.course.image.reporters.shoal_reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
+from shoal.course.image.results import CASES_MAX, TestCase, TestRecord
 from shoal.course.image.student_commands import CommandEnded, environment_for, run_as_student
-from shoal.course.image.test_files import files_that_take_over
-from shoal.course.image.test_results import CASES_MAX, TestCase, TestRecord
 from shoal.course.lab import WHOLE_COMMAND
 from shoal.course.shell import describe_missing_tools
 from shoal.decoding import prepared

@@ -16,9 +16,9 @@ import msgspec
 import pytest
 
 from shoal.course.guest.packages import REPORTERS
-from shoal.course.image import test_results
+from shoal.course.image import results
+from shoal.course.image.folder_files import files_that_take_over
 from shoal.course.image.reporters.shoal_reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
-from shoal.course.image.test_files import files_that_take_over
 
 pytestmark = pytest.mark.slow
 TESTS = """
@@ -104,7 +104,7 @@ def run(folder: Path, arguments, tests: str, submitted: dict[str, str]):
     }
     done = subprocess.run([sys.executable, *arguments], cwd=work, env=environment, capture_output=True)
     assert done.returncode != -signal.SIGUSR1
-    record, ran = test_results.TestRecord(), set()
+    record, ran = results.TestRecord(), set()
     for line in map(msgspec.json.decode, reports.read_text().splitlines()):
         if line["event"] == "ran":
             ran.add(Path(line["message"]).name)
@@ -114,7 +114,7 @@ def run(folder: Path, arguments, tests: str, submitted: dict[str, str]):
 
 
 def result_of(key: str, cases) -> tuple[str, str]:
-    verdict = test_results.verdict_for_test(key, cases, "")
+    verdict = results.verdict_for_test(key, cases, "")
     return verdict.word, " ".join([*(finding.sentence for finding in verdict.findings), *verdict.undecided])
 
 
@@ -148,7 +148,7 @@ def test_tests_that_cannot_be_imported_cost_no_point(tmp_path: Path) -> None:
 
 
 def test_a_test_that_fails_once_has_failed() -> None:
-    record = test_results.TestRecord()
+    record = results.TestRecord()
     for event in ("start", "fail", "end", "start", "end"):
         record.record(event, "kv.test_put", "first" if event == "fail" else "", 0.0)
     assert result_of("test_put", list(record.cases.values())) == ("failed", "first")
@@ -172,7 +172,7 @@ def test_submitted_files_that_would_take_the_place_of_the_tests_are_removed() ->
 
 
 def test_a_set_up_that_hangs_fails_only_its_class() -> None:
-    record = test_results.TestRecord()
+    record = results.TestRecord()
     for name in ("kv.A.test_put", "kv.A.test_get", "kv.B.test_view"):
         record.record("plan", name, "", 0.0)
     record.fail_current_tests("too long")
