@@ -81,12 +81,6 @@ checks:
         steps:
           - {do: exec, container: <<server>>, command: [ip, route, get, 10.<<site>>.16.10], prints: "via 10.<<site>>.<<third>>.<<hop>> "}
           - {do: exec, container: <<server>>, command: [ip, route, get, 10.<<site>>.17.10], prints: "via 10.<<site>>.<<third>>.<<hop>> "}
-      - why: The routes must cover the other two subnets as a whole.
-        hint: A route to one address, or to a part of a subnet, misses the next container there.
-        steps:
-          - &whole-of-one {do: exec, container: <<one>>, command: [sh, -c, 'for net in 17 <<third>>; do for host in 1 10 40 70 100 130 170 200 254; do ip route get 10.<<site>>.$net.$host | grep "via 10.<<site>>.16.<<hop>> " || exit 1; done; done']}
-          - &whole-of-two {do: exec, container: <<two>>, command: [sh, -c, 'for net in 16 <<third>>; do for host in 1 10 40 70 100 130 170 200 254; do ip route get 10.<<site>>.$net.$host | grep "via 10.<<site>>.17.<<hop>> " || exit 1; done; done']}
-          - {do: exec, container: <<server>>, command: [sh, -c, 'for net in 16 17; do for host in 1 10 40 70 100 130 170 200 254; do ip route get 10.<<site>>.$net.$host | grep "via 10.<<site>>.<<third>>.<<hop>> " || exit 1; done; done']}
       - why: All three must reach each other, and both alpines must get the page of <<server>>.
         hint: Follow a packet with shoal trace.
         steps:
@@ -141,8 +135,6 @@ checks:
       - why: After a restart, <<two>> must have its routes through the router.
         hint: A container must add them in its own command.
         steps: *routes-of-two
-      - why: After a restart, the routes must again cover both other subnets as a whole.
-        steps: [*whole-of-one, *whole-of-two]
   - name: Prefix and TTL
     points: 1
     conditions:

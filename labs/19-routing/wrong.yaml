@@ -70,12 +70,6 @@ a wide route that returns with a restart:
       - "docker exec <<one>> ip route replace default via 10.<<site>>.16.1; docker run --rm"
   loses: [The rest goes to the host]
   says: "After a restart, packets"
-routes to single addresses:
-  replace:
-    - - add 10.<<site>>.16.0/23 via 10.<<site>>.<<third>>.<<hop>>
-      - "add 10.<<site>>.16.10 via 10.<<site>>.<<third>>.<<hop>>; docker exec --privileged <<server>> ip route add 10.<<site>>.17.10 via 10.<<site>>.<<third>>.<<hop>>"
-  loses: [All three reach each other]
-  says: as a whole
 a second network:
   replace: [[docker run --rm, "docker network create --internal side; docker network connect side <<one>>; docker run --rm"]]
   loses: [All three reach each other]

@@ -67,14 +67,14 @@ def mount_points() -> list[Path]:
     return [Path(os.fsdecode(path)) for path in paths]
 
 
-def split_program_folders(obstacles: Iterable[Path]) -> tuple[list[Path], list[Path]]:
+def split_program_folders(refused_paths: Iterable[Path]) -> tuple[list[Path], list[Path]]:
     """Return the parts of the program folders that an overlay can make writable, and the other parts.
 
-    overlayfs refuses a folder with one of ``obstacles`` in it: another mount, as in /usr/lib of WSL, or
+    overlayfs refuses a folder with one of ``refused_paths`` in it: another mount, as in /usr/lib of WSL, or
     another of its layers. Such a folder is taken entry by entry, so that only those entries are read-only.
     """
     tops = program_folders()
-    inside = [path for path in obstacles if path.parts[1:2] in [top.parts[1:] for top in tops]]
+    inside = [path for path in refused_paths if path.parts[1:2] in [top.parts[1:] for top in tops]]
     blocked = {parent for path in inside for parent in path.parents}
     parts = [part for top in tops for part in (sorted(top.iterdir()) if top in blocked else [top])]
     writable = [part for part in parts if part.is_dir() and not part.is_symlink() and part not in blocked]
