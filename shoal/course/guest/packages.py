@@ -137,7 +137,6 @@ def pack_tests_python(requirements: Sequence[str], wheels: Path | None) -> Cache
     first: dict[str, str] = {}
     for requirement in requirements:
         first.setdefault(project_name_of(requirement), requirement)
-    reporters = sorted(REPORTERS.glob("shoal_*.py"))
 
     def write(root: Path) -> None:
         environment = root / TESTS_PYTHON.relative_to("/")
@@ -149,13 +148,17 @@ def pack_tests_python(requirements: Sequence[str], wheels: Path | None) -> Cache
         if first:
             _install(list(first.values()), wheels, site)
             _write_console_scripts(site, environment / "bin")
-        for reporter in reporters:
-            shutil.copyfile(reporter, site / reporter.name)
-        (site / "shoal.pth").write_text("import shoal_reporter; shoal_reporter.install()\n")
+        write_reporters(site)
 
     names = sorted(path.name for path in wheels.iterdir()) if wheels else []
-    sources = [path.read_bytes() for path in (Path(__file__), *reporters)]
+    sources = [path.read_bytes() for path in (Path(__file__), *sorted(REPORTERS.glob("*.py")))]
     return system.pack_staged_folder(f"tests-{cache_key(sys.version, first, names, sources)}", write)
+
+
+def write_reporters(site: Path) -> None:
+    """Install the reporters in a folder of packages, so that each Python loads them at its start."""
+    shutil.copytree(REPORTERS, site / "shoal_reporters", ignore=shutil.ignore_patterns("__pycache__"))
+    (site / "shoal.pth").write_text("import shoal_reporters.reporter; shoal_reporters.reporter.install()\n")
 
 
 def _install(requirements: Sequence[str], wheels: Path | None, site: Path) -> None:

@@ -20,7 +20,7 @@ from shoal.course.guest.inside import LabGuest, give_to_student
 from shoal.course.guest.messages import LAB_FOLDER, TESTS_PYTHON
 from shoal.course.image.folder_files import files_that_take_over
 from shoal.course.image.messages import RunTests, TestsEnded
-from shoal.course.image.reporters.shoal_reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
+from shoal.course.image.reporters.reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
 from shoal.course.image.results import CASES_MAX, TestCase, TestRecord
 from shoal.course.image.student_commands import CommandEnded, environment_for, run_as_student
 from shoal.course.lab import WHOLE_COMMAND
@@ -130,7 +130,7 @@ class TestCommand:
             "PATH": f"{TESTS_PYTHON}/bin:{environment['PATH']}",
             "LD_LIBRARY_PATH": os.environ["LD_LIBRARY_PATH"],
             "PYTHONUNBUFFERED": "1",
-            "PYTEST_PLUGINS": "shoal_pytest_reporter",
+            "PYTEST_PLUGINS": "shoal_reporters.for_pytest",
             "PYTEST_ADDOPTS": f"-c {shlex.quote(str(self._pytest_settings()))}",
             "BASH_ENV": str(SHELL_START),
             PIPE_VARIABLE: str(PIPE),

@@ -1,4 +1,4 @@
 """The modules that run inside the teacher's tests, and tell the grader how each test has ended.
 
-They are copied into the tests' Python, so they import nothing of Shoal.
+They are copied into the tests' Python as the package shoal_reporters, so they import nothing of Shoal.
 """

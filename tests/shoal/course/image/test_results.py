@@ -6,7 +6,6 @@ The reporters run in a real Python here, as they do in the guest.
 from __future__ import annotations
 
 import json
-import os
 import signal
 import subprocess
 import sys
@@ -15,10 +14,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from shoal.course.guest.packages import REPORTERS
+from shoal.course.guest.packages import write_reporters
 from shoal.course.image import results
 from shoal.course.image.folder_files import files_that_take_over
-from shoal.course.image.reporters.shoal_reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
+from shoal.course.image.reporters.reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
 
 pytestmark = pytest.mark.slow
 TESTS = """
@@ -83,7 +82,7 @@ EXPECTED = {
 RUNNERS = {
     "unittest": ("-m", "unittest", "test_kv"),
     "a script": ("test_kv.py",),
-    "pytest": ("-m", "pytest", "-p", "shoal_pytest_reporter", "test_kv.py"),
+    "pytest": ("-m", "pytest", "-p", "shoal_reporters.for_pytest", "test_kv.py"),
 }
 
 
@@ -92,11 +91,12 @@ def run(folder: Path, arguments, tests: str, submitted: dict[str, str]):
     (work := folder / "work").mkdir()
     for name, text in {"test_kv.py": tests, **submitted}.items():
         (work / name).write_text(text)
-    (folder / "sitecustomize.py").write_text("import shoal_reporter; shoal_reporter.install()")
+    write_reporters(folder)
+    (folder / "shoal.pth").rename(folder / "sitecustomize.py")
     (folder / "submitted").write_text(json.dumps([str(work / name) for name in submitted]))
     (reports := folder / "reports").touch()
     environment = {
-        "PYTHONPATH": f"{folder}{os.pathsep}{REPORTERS}",
+        "PYTHONPATH": str(folder),
         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
         "PYTHONDONTWRITEBYTECODE": "1",
         PIPE_VARIABLE: str(reports),

@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import os
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from shoal.course.image.reporters import shoal_reporter
-else:
-    import shoal_reporter
+from . import reporter
 
 # A worker of pytest-xdist and its controller both see each test.
 _IS_WORKER = "PYTEST_XDIST_WORKER" in os.environ
@@ -22,16 +19,16 @@ def _name_of(node_id: str) -> str:
 
 
 def pytest_ignore_collect(collection_path: Any) -> bool | None:
-    return shoal_reporter.is_submitted(collection_path) or None
+    return reporter.is_submitted(collection_path) or None
 
 
 def pytest_collection_finish(session: Any) -> None:
     for item in session.items:
-        shoal_reporter.report("plan", _name_of(item.nodeid))
+        reporter.report("plan", _name_of(item.nodeid))
 
 
 def pytest_runtest_protocol(item: Any) -> None:
-    shoal_reporter.begin_test(_name_of(item.nodeid))
+    reporter.begin_test(_name_of(item.nodeid))
 
 
 def pytest_runtest_logreport(report: Any) -> None:
@@ -39,15 +36,13 @@ def pytest_runtest_logreport(report: Any) -> None:
         return
     name = _name_of(report.nodeid)
     if report.failed:
-        shoal_reporter.report("fail", name)
+        reporter.report("fail", name)
     elif report.skipped and not hasattr(report, "wasxfail"):
-        shoal_reporter.report("skip", name, report.longrepr[2])
+        reporter.report("skip", name, report.longrepr[2])
     if report.when == "teardown":
-        shoal_reporter.report("end", name)
+        reporter.report("end", name)
 
 
 def pytest_exception_interact(node: Any, call: Any) -> None:
     if call.when != "collect":
-        shoal_reporter.report(
-            "fail", _name_of(node.nodeid), shoal_reporter.describe_error(call.excinfo.value)
-        )
+        reporter.report("fail", _name_of(node.nodeid), reporter.describe_error(call.excinfo.value))
