@@ -2,6 +2,9 @@
 
 A violation shows when a client asks a replica that lags behind its token. But in a partition, a right store
 soon serves a client that has seen both sides nowhere. So such a client gives way to a new one.
+
+A store that replicates only now and then refuses nearly all fresh tokens of other replicas. So one client
+waits where it was refused, until some replica has served such a token.
 """
 
 from __future__ import annotations
@@ -41,6 +44,8 @@ class MovingClients:
     ) -> None:
         self.model, self.replicas, self.connect, self.rng = model, replicas, connect, rng
         self.names = (f"{MOVING_CLIENT}{number}" for number in itertools.count(1))
+        self.has_served_foreign_token = False
+        self.waiting: MovingClient | None = None
 
 
 class MovingClient:
@@ -61,6 +66,8 @@ class MovingClient:
     def choose_request(self, *, may_write: bool = True) -> Request:
         """Choose the client's next operation."""
         model, name = self._shared.model, self.client.name
+        if self._shared.waiting is self:
+            return model.choose_dependent_read(name) or model.choose_next_read()
         is_probing = (
             self._has_moved and (model.has_reads or not may_write) and self._rng.random() < PROBE_RATE
         )
@@ -73,6 +80,8 @@ class MovingClient:
     def move_after(self, operation: OperationResult) -> Client:
         """Decide who makes the operation after this one, and where."""
         here = self.client.container
+        if self._waits_after(operation):
+            return self.client
         if operation.outcome == "ok":
             self._served_at, self._failures = here, 0
         else:
@@ -88,6 +97,15 @@ class MovingClient:
             self._go(self.client.name, self._rng.choice(others or [here]))
         self._has_moved = self.client.container != here
         return self.client
+
+    def _waits_after(self, operation: OperationResult) -> bool:
+        """Return whether the client stays to repeat a read with the token of another replica."""
+        shared = self._shared
+        is_foreign = operation.kind == "read" and self.has_token and self._served_at != self.client.container
+        shared.has_served_foreign_token |= is_foreign and operation.outcome == "ok"
+        if shared.waiting in (None, self):
+            shared.waiting = self if is_foreign and not shared.has_served_foreign_token else None
+        return shared.waiting is self
 
     def _go(self, name: str, container: str) -> None:
         earlier, self._program = self._program, self._shared.connect(container)
