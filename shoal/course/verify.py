@@ -191,6 +191,9 @@ def _describe_unexpected_grade(
         expected = f'no message has "{wrong.says}"'
     else:
         expected = f"it should lose {', '.join(wrong.loses) if wrong else 'nothing'}"
+        if wrong and set(failed) > set(wrong.loses):
+            further = ", ".join(name for name in failed if name not in wrong.loses)
+            expected += f', but also loses {further}: add that to "loses"'
     lines = [
         f'  "{mark.name}": {mark.student_feedback()}'
         for mark in failed.values() or actual.marks[:1]

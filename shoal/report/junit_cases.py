@@ -50,7 +50,8 @@ def _cases(elements: Iterable[ElementTree.Element], suites: tuple[str, ...]) -> 
             tags = {child.tag for child in element}
             failures = [child for child in element if child.tag in ("failure", "error")]
             outcome = "failed" if failures else "passed"
-            message = failures[0].get("message") or failures[0].text or "" if failures else ""
+            parts = (failures[0].get("message"), failures[0].text) if failures else ()
+            message = "\n".join(dict.fromkeys(part.strip() for part in parts if part and part.strip()))
             if "skipped" in tags or element.get("status") in ("notrun", "disabled"):
                 outcome = "skipped"
             yield ReportedCase((*filter(None, (*suites, element.get("classname"))), name), outcome, message)

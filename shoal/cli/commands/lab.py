@@ -286,8 +286,9 @@ def new(folder: Path, like: str, kind: str | None) -> None:
 @json_option
 def verify_labs(labs: tuple[str, ...], seeds: str, only_solution: bool, as_json: bool) -> int:
     """Test that a lab gives its solution all points, and fails each wrong answer for the expected reason."""
-    from shoal.course.load import find
+    from shoal.course.load import find, load
     from shoal.course.verify import untested_checks, verify, wrong_answers
+    from shoal.judge.values import counted
     from shoal.pools.process_pool import play_seeds
 
     chosen = parse_seeds_option(seeds, 0)
@@ -295,14 +296,18 @@ def verify_labs(labs: tuple[str, ...], seeds: str, only_solution: bool, as_json:
     with convert_lab_errors("verifying"):
         for folder in [find(lab) for lab in labs]:
             good, wrong = 0, 0 if only_solution else len(wrong_answers(folder))
+            # With real programs, each grade takes long enough that a log needs a sign of life, too.
+            is_slow = load(folder).parse_with_seed(0).needs_real_programs
+            show = print_progress if is_slow and not as_json else set_status_line
+            show(f"{folder.name}: grading {counted(len(chosen) * (wrong + 1), 'answer')}")
             results = play_seeds(partial(verify, folder, only_solution=only_solution), chosen)
             for count, seed_problems in enumerate(results, start=1):
-                set_status_line(f"{folder.name}: {count} of {len(chosen)} seeds")
+                show(f"{folder.name}: {count} of {len(chosen)} seeds")
                 problems, good = problems + seed_problems, good + (not seed_problems)
             set_status_line("")
-            graded = f"the solution and {wrong} wrong answers get their grades"
+            graded = f"the solution and {counted(wrong, 'wrong answer')} get their grades"
             click.echo(f"{folder.name}: {graded} with {good} of {len(chosen)} seeds.", err=True)
-            for check in untested_checks(folder):
+            for check in () if only_solution else untested_checks(folder):
                 click.echo(f'  No wrong answer loses "{check}". Add one, to see that it can fail.', err=True)
     if as_json:
         print_json({"problems": problems})
