@@ -285,6 +285,12 @@ class WorkloadRunner:
                     elif not self._checkups.in_flight:
                         confirmed(operation.began, client.container)
                 client = self._move(client, moving, operation)
+        # Faults can keep a waiting client from being served until the very end.
+        deadline = self._testbed.now() + spec.settle_s
+        while moving and moving.is_waiting and self._testbed.now() < deadline:
+            await self._testbed.sleep_until(self._testbed.now() + ROUND_S)
+            read = moving.choose_request()
+            client = self._move(client, moving, await self._operations.send_and_record(client, read))
 
     def _move(self, client: Client, moving: MovingClient | None, operation: OperationResult) -> Client:
         """Return the client that makes the operation after this one."""

@@ -63,10 +63,15 @@ class MovingClient:
         """Whether an answer has given the client a token."""
         return bool(self._program.token != self._program.first_token)
 
+    @property
+    def is_waiting(self) -> bool:
+        """Whether this is the client that repeats a read until a replica serves a foreign token."""
+        return self._shared.waiting is self
+
     def choose_request(self, *, may_write: bool = True) -> Request:
         """Choose the client's next operation."""
         model, name = self._shared.model, self.client.name
-        if self._shared.waiting is self:
+        if self.is_waiting:
             return model.choose_dependent_read(name) or model.choose_next_read()
         is_probing = (
             self._has_moved and (model.has_reads or not may_write) and self._rng.random() < PROBE_RATE
@@ -105,7 +110,7 @@ class MovingClient:
         shared.has_served_foreign_token |= is_foreign and operation.outcome == "ok"
         if shared.waiting in (None, self):
             shared.waiting = self if is_foreign and not shared.has_served_foreign_token else None
-        return shared.waiting is self
+        return self.is_waiting
 
     def _go(self, name: str, container: str) -> None:
         earlier, self._program = self._program, self._shared.connect(container)

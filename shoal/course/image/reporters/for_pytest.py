@@ -12,7 +12,7 @@ _IS_WORKER = "PYTEST_XDIST_WORKER" in os.environ
 
 
 def _name_of(node_id: str) -> str:
-    """Return "api.test_store.TestPut.test_key[a/b]" for "api/test_store.py::TestPut::test_key[a/b]"."""
+    """Return "test_store.TestPut.test_key[a/b]" for "test_store.py::TestPut::test_key[a/b]"."""
     file, _, rest = node_id.partition("::")
     names, bracket, parameters = rest.partition("[")
     return f"{file.removesuffix('.py').replace('/', '.')}.{names.replace('::', '.')}{bracket}{parameters}"
