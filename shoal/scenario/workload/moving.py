@@ -56,6 +56,7 @@ class MovingClient:
         self._program = shared.connect(home)
         self.client = Client(next(shared.names), home, self._program)
         self._served_at, self._failures = home, 0
+        self._token_from: str | None = None
         self._has_moved = self._only_reads = False
 
     @property
@@ -106,7 +107,10 @@ class MovingClient:
     def _waits_after(self, operation: OperationResult) -> bool:
         """Return whether the client stays to repeat a read with the token of another replica."""
         shared = self._shared
-        is_foreign = operation.kind == "read" and self.has_token and self._served_at != self.client.container
+        here = self.client.container
+        is_foreign = operation.kind == "read" and self._token_from not in (None, here)
+        if operation.outcome == "ok" and (operation.kind == "write" or operation.result is not None):
+            self._token_from = here
         shared.has_served_foreign_token |= is_foreign and operation.outcome == "ok"
         if shared.waiting in (None, self):
             shared.waiting = self if is_foreign and not shared.has_served_foreign_token else None
@@ -117,4 +121,6 @@ class MovingClient:
         earlier.close()
         if name == self.client.name:
             self._program.token = earlier.token
+        else:
+            self._token_from = None
         self.client = Client(name, container, self._program)

@@ -14,7 +14,7 @@ from shoal.scenario.workload.moving import MovingClient, MovingClients
 REPLICAS = "r1", "r2", "r3"
 
 
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", range(30))
 @pytest.mark.parametrize(("lag", "is_covered"), [(60, True), (10_000, False)])
 def test_a_store_is_undecided_only_if_it_never_serves_a_foreign_token(seed, lag, is_covered) -> None:
     """A token names a replica and a time. Other replicas accept it ``lag`` operations later."""
@@ -30,7 +30,8 @@ def test_a_store_is_undecided_only_if_it_never_serves_a_foreign_token(seed, lag,
         client, request = moving.client, moving.choose_request()
         origin, issued = client.program.token or (client.container, now)
         is_served = origin == client.container or now - issued >= lag
-        if is_served:
+        has_token = is_served and (request.function == "write" or now % 4)  # other reads find no value
+        if has_token:
             client.program.token = client.container, now
         operation = OperationResult(
             client=client.name,
@@ -38,7 +39,7 @@ def test_a_store_is_undecided_only_if_it_never_serves_a_foreign_token(seed, lag,
             kind=request.function,
             key=request.key,
             argument=now,
-            result=0 if is_served else None,
+            result=0 if has_token else None,
             began=now,
             ended=now,
             outcome="ok" if is_served else "failed",
