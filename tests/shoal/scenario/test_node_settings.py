@@ -15,6 +15,7 @@ WITHOUT_EFFECT = {
     *("name", "cluster", "role", "seed", "join_token", "log_format", "log_level"),
     *("underlay_address", "neighbors"),  # a live cluster refuses them, and a simulation has no sockets
     *("data_port", "cable_port", "control_port", "join_port", "operator_port", "metrics_port"),
+    "container_environment",
     *("lan_address", "lan_gateway", "lan_hairpin", "lan_routes", "bridge_macs", "icc", "topology"),
     *("default_address_pools", "default_addr_pool", "default_addr_pool_mask_length"),
     *("cpus", "memory", "generic_resources"),

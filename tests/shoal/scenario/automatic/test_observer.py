@@ -294,4 +294,4 @@ def test_replicas_can_be_blamed_for_staying_apart_only_in_an_intact_system(given
     record, faults = given
     subject = observer(faults=faults)
     subject.testbed.read_container_output = returns(record)
-    assert subject.testbed.run(subject._is_intact(since=90)) == expected
+    assert subject.testbed.run(subject.is_intact(since=90)) == expected
