@@ -52,7 +52,7 @@ def convert_lab_errors(progress: str = "") -> Iterator[None]:
 
 def print_grade(grade: Grade, *, as_json: bool) -> None:
     """Print each check of a grade with its points, and the reason for any lost points."""
-    from shoal.course.formats import grade_as_dict
+    from shoal.course.teacher.formats import grade_as_dict
 
     if as_json:
         print_json(grade_as_dict(grade))

@@ -18,8 +18,8 @@ def replay_check_of_image(
     place: StudentLabFolder, check: str | None, seed: int | None, number: int, *, as_json: bool
 ) -> None:
     """Play the try ``number`` of a check, which is given by its number or name. Raises LabError."""
+    from shoal.course.checks.tries import draw_try
     from shoal.course.image.grading import open_image_grader
-    from shoal.course.tries import draw_try
     from shoal.node.model.visible import escape_control_characters
     from shoal.scenario.schema.descriptions import describe_step
 

@@ -271,12 +271,12 @@ def _prepare_run(
     """
     from msgspec.structs import replace
 
-    from shoal.course.program_checks import (
+    from shoal.course.checks.program_checks import (
         config_and_seed_for_repetition,
         maelstrom_settings_of,
         run_student_program_with_settings,
     )
-    from shoal.course.student_program import jail_limits, prepare_program_invocation
+    from shoal.course.checks.student_program import jail_limits, prepare_program_invocation
     from shoal.course.students import PROGRAMS
 
     seed = place.student_seed if seed is None else seed

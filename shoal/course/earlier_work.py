@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from shoal.course.load import LabFile
+from shoal.course.loading.load import LabFile
 from shoal.course.students import ANSWERS, STUDENT, parse_key_value_lines
 from shoal.course.submissions import StudentWork
 from shoal.course.values import is_same_value

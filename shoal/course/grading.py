@@ -14,8 +14,11 @@ from threading import Event
 import msgspec
 
 from shoal.cluster.simulated.driver import SimulationDriver
-from shoal.course import cluster_checks
-from shoal.course.certain_failures import CertainFailures
+from shoal.course.checks import cluster_checks
+from shoal.course.checks.certain_failures import CertainFailures
+from shoal.course.checks.program_checks import StudentProgramChecker
+from shoal.course.checks.student_program import jail_limits, prepare_program_invocation
+from shoal.course.checks.tries import with_tries
 from shoal.course.grade import (
     ConditionOutcome,
     Grade,
@@ -27,14 +30,11 @@ from shoal.course.guest.boot import prepare_boot
 from shoal.course.image.grading import grade_images
 from shoal.course.job import GradingJob
 from shoal.course.lab import Condition, Lab, LabError
-from shoal.course.program_checks import StudentProgramChecker
 from shoal.course.script.guest_cluster import GuestLabCluster
 from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.script.simulated import AnswerScriptRunner
-from shoal.course.student_program import jail_limits, prepare_program_invocation
 from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, parse_key_value_lines
 from shoal.course.submissions import write_files
-from shoal.course.tries import with_tries
 from shoal.guest.kernel.build import kernel_cache_entry
 from shoal.guest.kernel.source import KernelSource
 from shoal.guest.machine import GuestMachine

@@ -11,8 +11,8 @@ import msgspec
 from shoal.course.grade import Grade, LabCheckResult, results_with_all_checks_skipped
 from shoal.course.guest.messages import LAB_FOLDER
 from shoal.course.lab import Lab
-from shoal.course.lab_files import with_lab_folder
-from shoal.course.load import LabFile
+from shoal.course.loading.lab_files import with_lab_folder
+from shoal.course.loading.load import LabFile
 from shoal.course.students import ANSWERS, parse_key_value_lines
 from shoal.machine import timeouts
 from shoal.node.model.visible import escape_control_characters

@@ -24,7 +24,7 @@ Value = str | int | bool
 Measure = Literal[
     "requests", "answered", "messages", "messages_per_request", "messages_of_one_node", "spread_s"
 ]
-"""The keys of Result.measures (shoal/maelstrom/result.py), plus one from messages.py."""
+"""The keys of Result.measures (shoal/maelstrom/result.py), plus one from checks/messages.py."""
 
 
 class LabError(Exception):

@@ -22,7 +22,7 @@ from shoal.course.archives import (
     error_message_of,
 )
 from shoal.course.lab import Lab
-from shoal.course.load import LABS
+from shoal.course.loading.load import LABS
 from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, STUDENT, parse_key_value_lines
 from shoal.maelstrom.programs.compiled.languages import COMPILERS
 from shoal.node.text import TextDecodeError, decode_text

@@ -24,13 +24,14 @@ from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
 from shoal.cluster.testbed.images.wanted import WantedImage
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.course.archives import UnreadableSubmission
-from shoal.course.cluster_checks import check_condition_on_cluster, initial_cluster_state
+from shoal.course.checks.cluster_checks import check_condition_on_cluster, initial_cluster_state
+from shoal.course.checks.tries import with_tries
 from shoal.course.earlier_work import migrate_old_submission
 from shoal.course.grade import Examine, Grade, run_lab_checks
 from shoal.course.job import GradingJob
 from shoal.course.lab import Lab, LabError
-from shoal.course.lab_files import STARTER, read_folder, with_lab_folder
-from shoal.course.load import LABS, LabFile, find, load, read_text
+from shoal.course.loading.lab_files import STARTER, read_folder, with_lab_folder
+from shoal.course.loading.load import LABS, LabFile, find, load, read_text
 from shoal.course.students import (
     ANSWERS,
     LANGUAGES,
@@ -41,7 +42,6 @@ from shoal.course.students import (
     parse_student_file,
 )
 from shoal.course.submissions import STARTERS, read_student_work, write_files
-from shoal.course.tries import with_tries
 from shoal.machine import durable_files
 from shoal.scenario.play.sequence import set_up_and_execute_steps
 from shoal.scenario.schema.topology import node_settings_of

@@ -14,7 +14,7 @@ from shoal.cli.main import COMMANDS, shoal
 ROOT = Path(__file__).resolve().parents[2]
 A_COMMAND = re.compile(rf"\bshoal (?:{'|'.join(COMMANDS)})\b")
 ALLOWED = {
-    ("shoal/course/packet_looks.py", "shoal env"): "a grade is the same on every machine",
+    ("shoal/course/checks/packet_looks.py", "shoal env"): "a grade is the same on every machine",
     (
         "shoal/cli/commands/incident.py",
         "shoal up",
@@ -27,7 +27,7 @@ ALLOWED = {
         ("shoal/cli/overview.py", f"shoal {word}"): "the same"
         for word in ("demo", "up", "env", "stop", "try", "lab")
     },
-    ("shoal/course/certain_failures.py", "shoal env"): "a line of a script that is parsed",
+    ("shoal/course/checks/certain_failures.py", "shoal env"): "a line of a script that is parsed",
     ("shoal/trial/report/formats.py", "shoal try"): "the name of a test suite",
 }
 

@@ -109,7 +109,7 @@ def test_labs_come_without_their_solutions(installed: Installed) -> None:
     installed.run("shoal", "lab", "start", "9", "--as", "Ada")
     assert (installed.folder / "lab-09-ids" / "node.py").is_file()
     look = (
-        "from shoal.course.load import LABS; "
+        "from shoal.course.loading.load import LABS; "
         "print(*sorted(path.parent.name for path in LABS.glob('*/solution')))"
     )
     assert installed.run("python", "-c", look) == "template template-program\n"

@@ -17,8 +17,8 @@ from pathlib import Path
 
 from shoal.cluster.simulated import recording
 from shoal.cluster.simulated.replay import replay
-from shoal.course import load
-from shoal.course.cluster_checks import initial_cluster_state
+from shoal.course.checks.cluster_checks import initial_cluster_state
+from shoal.course.loading import load
 from shoal.node.api.http import Response
 from shoal.node.rpc.v1.chaos_pb2 import InjectRequest
 

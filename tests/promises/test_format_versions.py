@@ -14,12 +14,12 @@ import pytest
 import yaml
 
 import shoal
-from shoal.course.classroom import ClassGrader
-from shoal.course.exports import find_submissions
 from shoal.course.grading import GradingJob
 from shoal.course.lab import LabError
-from shoal.course.load import LabFile, find, load
-from shoal.course.verify import wrong_answers
+from shoal.course.loading.load import LabFile, find, load
+from shoal.course.teacher.classroom import ClassGrader
+from shoal.course.teacher.exports import find_submissions
+from shoal.course.teacher.verify import wrong_answers
 from shoal.course.workplace import StudentLabFolder
 from shoal.kvstore.store import Put, Transaction
 from shoal.node import config

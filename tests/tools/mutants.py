@@ -15,11 +15,11 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
-from shoal.course.load import find, load
-from shoal.course.program_checks import StudentProgramChecker
-from shoal.course.student_program import jail_limits, prepare_program_invocation
+from shoal.course.checks.program_checks import StudentProgramChecker
+from shoal.course.checks.student_program import jail_limits, prepare_program_invocation
+from shoal.course.loading.load import find, load
 from shoal.course.submissions import write_files
-from shoal.course.verify import solution_files
+from shoal.course.teacher.verify import solution_files
 from shoal.pools.process_pool import play_seeds
 
 FLIPS = {

@@ -6,9 +6,9 @@ import json
 import pytest
 
 import shoal
-from shoal.course import formats
 from shoal.course.grading import GradingJob, grade
-from shoal.course.load import LabFile
+from shoal.course.loading.load import LabFile
+from shoal.course.teacher import formats
 from tests.support.choice import sampled
 from tests.verdicts.as_script import options_of, perform
 from tests.verdicts.ways import (

@@ -6,7 +6,7 @@ import pytest
 
 import shoal
 from shoal.course.grading import GradingJob, grade
-from shoal.course.load import LabFile
+from shoal.course.loading.load import LabFile
 from shoal.judge.verdict import Line
 from shoal.report.difference import first_difference
 from shoal.scenario.files.load import parse

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 import shoal
-from shoal.course import rules
+from shoal.course.checks import rules
 from shoal.guest.messages import MissingKernelFeature
 from shoal.guest.missing import discount_for_missing_features
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings

@@ -15,7 +15,7 @@ from shoal.cli.seeds import parse_seeds_option
 from shoal.cli.terminal import set_status_line
 
 if TYPE_CHECKING:
-    from shoal.course.classroom import ClassGrader
+    from shoal.course.teacher.classroom import ClassGrader
 
 MISTAKES_SHOWN = 3
 
@@ -81,9 +81,9 @@ def command(lab: str, submissions: Path | None, autograder: Path | None, **optio
     shoal grade ./my-lab submissions/ --on tls://scheduler:8786
     shoal grade 2 --autograder autograder.zip
     """
-    from shoal.course.autograder import write_autograder
-    from shoal.course.classroom import ClassGrader
-    from shoal.course.load import find, load
+    from shoal.course.loading.load import find, load
+    from shoal.course.teacher.autograder import write_autograder
+    from shoal.course.teacher.classroom import ClassGrader
 
     if (submissions is None) == (autograder is None):
         raise click.UsageError("name either the folder with the submissions, or --autograder FILE")
@@ -120,9 +120,9 @@ def _autograder_arguments(classroom: ClassGrader) -> list[str]:
 def _grade_submissions(
     classroom: ClassGrader, folder: Path, *, jobs: int | None, on: str, insecure: bool, as_json: bool
 ) -> None:
-    from shoal.course import formats, pages
-    from shoal.course.classroom import describe_skipped_file
-    from shoal.course.exports import find_submissions
+    from shoal.course.teacher import formats, pages
+    from shoal.course.teacher.classroom import describe_skipped_file
+    from shoal.course.teacher.exports import find_submissions
     from shoal.judge.values import counted
     from shoal.pools.dask_pool import dask_executor
 

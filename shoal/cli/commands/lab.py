@@ -45,7 +45,7 @@ def command() -> None:
 @json_option
 def list_labs(as_json: bool) -> None:
     """Show the labs that come with Shoal, in the recommended order."""
-    from shoal.course.load import ORDER, built_in_labs, load
+    from shoal.course.loading.load import ORDER, built_in_labs, load
 
     labs = {int(folder.name[:2]): load(folder).parse_with_seed(0) for folder in built_in_labs()}
     rows = [
@@ -88,7 +88,7 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
     shoal lab start 10 --language javascript
     shoal lab start ./lab-of-my-teacher
     """
-    from shoal.course.load import find
+    from shoal.course.loading.load import find
     from shoal.course.shell import find_docker
     from shoal.course.students import STUDENT
     from shoal.course.workplace import TEXT, StudentLabFolder
@@ -247,8 +247,8 @@ def hint(level: int, as_json: bool) -> None:
 )
 def new(folder: Path, like: str, kind: str | None) -> None:
     """Create a new lab in FOLDER (for teachers)."""
-    from shoal.course.load import LABS, find
-    from shoal.course.verify import SOLUTION
+    from shoal.course.loading.load import LABS, find
+    from shoal.course.teacher.verify import SOLUTION
 
     if folder.exists():
         raise click.UsageError(f"{folder} exists already: choose another name")
@@ -286,8 +286,8 @@ def new(folder: Path, like: str, kind: str | None) -> None:
 @json_option
 def verify_labs(labs: tuple[str, ...], seeds: str, only_solution: bool, as_json: bool) -> int:
     """Test that a lab gives its solution all points, and fails each wrong answer for the expected reason."""
-    from shoal.course.load import find, load
-    from shoal.course.verify import untested_checks, verify, wrong_answers
+    from shoal.course.loading.load import find, load
+    from shoal.course.teacher.verify import untested_checks, verify, wrong_answers
     from shoal.judge.values import counted
     from shoal.pools.process_pool import play_seeds
 

@@ -17,8 +17,8 @@ from shoal.course.guest import packages
 from shoal.course.guest.images import LabImage, fetch_lab_images, images_for_submission
 from shoal.course.guest.messages import SYSTEM_PYTHON, GuestSetup
 from shoal.course.lab import Lab
-from shoal.course.lab_files import requirements_of
-from shoal.course.load import FILE, LabFile
+from shoal.course.loading.lab_files import requirements_of
+from shoal.course.loading.load import FILE, LabFile
 from shoal.course.shell import docker_programs, mentions
 from shoal.guest.archives import system
 from shoal.guest.archives.built_in import pack_built_in_images, pack_owned_folders, pack_pip

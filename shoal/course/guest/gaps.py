@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 
-from shoal.course.cluster_checks import describe_missing_image
+from shoal.course.checks.cluster_checks import describe_missing_image
 from shoal.node.errors import InvalidParameter
 from shoal.node.model.reference import ImageReference, parse_image_reference
 from shoal.node.runtime import catalogue

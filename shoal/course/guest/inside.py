@@ -17,7 +17,7 @@ from shoal.cluster.record import ClusterError
 from shoal.cluster.testbed.images.hosts import HostImages, ImageTransferFailed
 from shoal.cluster.testbed.temporary import IDLE_PAUSE_S
 from shoal.course import shell
-from shoal.course.dead_containers import find_deaths
+from shoal.course.checks.dead_containers import find_deaths
 from shoal.course.guest import package_index
 from shoal.course.guest.gaps import GapRecord
 from shoal.course.guest.messages import LAB_FOLDER, SYSTEM_PYTHON, WHEELS, GuestSetup, MetGaps

@@ -11,7 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import quote, unquote
 
-from shoal.course.lab_files import project_name_of
+from shoal.course.loading.lab_files import project_name_of
 
 PORT = 3141
 URL = f"http://host.docker.internal:{PORT}/simple/"

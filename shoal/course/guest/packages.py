@@ -19,7 +19,7 @@ import msgspec
 from shoal.course.guest.messages import TESTS_PYTHON, WHEELS
 from shoal.course.guest.package_index import INSTALLERS
 from shoal.course.lab import LabError
-from shoal.course.lab_files import project_name_of
+from shoal.course.loading.lab_files import project_name_of
 from shoal.guest.archives import system
 from shoal.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive
 from shoal.guest.kernel.build import CACHE

@@ -10,7 +10,8 @@ from threading import Event
 from typing import TypeVar
 
 from shoal.course import shell
-from shoal.course.cluster_checks import outcome_given_gaps
+from shoal.course.checks.cluster_checks import outcome_given_gaps
+from shoal.course.checks.tries import DrawnCondition
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict
 from shoal.course.guest import channel
 from shoal.course.guest.messages import Checked, GuestSetup, MetGaps
@@ -19,7 +20,6 @@ from shoal.course.image.messages import BuildImages, Built, PlayCondition, RunTe
 from shoal.course.image.omissions import describe_omissions
 from shoal.course.image.results import verdict_for_test
 from shoal.course.lab import WHOLE_COMMAND, Condition, Lab
-from shoal.course.tries import DrawnCondition
 from shoal.guest.machine import BootConfig, GuestMachine
 from shoal.guest.messages import Play
 from shoal.guest.snapshots import max_snapshots_fitting_in_memory

@@ -7,12 +7,12 @@ from contextlib import closing
 from functools import partial
 from threading import Event
 
+from shoal.course.checks.tries import with_tries
 from shoal.course.grade import Grade, LabCheckResult, run_lab_checks
 from shoal.course.guest.boot import prepare_boot
 from shoal.course.image.grader import ImageGrader
 from shoal.course.job import GradingJob
 from shoal.course.students import ANSWERS, parse_key_value_lines
-from shoal.course.tries import with_tries
 
 
 def open_image_grader(

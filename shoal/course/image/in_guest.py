@@ -6,8 +6,8 @@ import asyncio
 import gc
 from functools import partial
 
-from shoal.course.cluster_checks import check_condition_on_cluster
-from shoal.course.dead_containers import find_deaths
+from shoal.course.checks.cluster_checks import check_condition_on_cluster
+from shoal.course.checks.dead_containers import find_deaths
 from shoal.course.guest.inside import LabGuest, receive, serve_lab
 from shoal.course.guest.messages import Checked, MetGaps
 from shoal.course.image.messages import BuildImages, Built, PlayCondition, RunTests

@@ -15,7 +15,7 @@ from pathlib import Path, PurePosixPath
 
 import msgspec
 
-from shoal.course.dead_containers import Death, describe_deaths, find_deaths
+from shoal.course.checks.dead_containers import Death, describe_deaths, find_deaths
 from shoal.course.guest.inside import LabGuest, give_to_student
 from shoal.course.guest.messages import LAB_FOLDER, TESTS_PYTHON
 from shoal.course.image.folder_files import files_that_take_over

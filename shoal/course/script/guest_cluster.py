@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TypeVar
 
-from shoal.course.certain_failures import CertainFailures
-from shoal.course.cluster_checks import outcome_given_gaps
+from shoal.course.checks.certain_failures import CertainFailures
+from shoal.course.checks.cluster_checks import outcome_given_gaps
 from shoal.course.grade import ConditionOutcome
 from shoal.course.guest import channel
 from shoal.course.guest.messages import Checked, GuestSetup

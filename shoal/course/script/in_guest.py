@@ -11,7 +11,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from shoal.course import shell
-from shoal.course.cluster_checks import check_condition_on_cluster
+from shoal.course.checks.cluster_checks import check_condition_on_cluster
 from shoal.course.guest.inside import HOME, HOSTS, PROGRAMS, STUDENT_ID, LabGuest, receive, serve_lab
 from shoal.course.guest.messages import Checked, MetGaps
 from shoal.course.script.guest_messages import ScriptEnded

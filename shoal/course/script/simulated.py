@@ -17,7 +17,7 @@ from pathlib import Path
 from shoal.cluster.simulated.driver import SimulationDriver
 from shoal.cluster.simulated.engine_sockets import SimulatedEngineApiProxy
 from shoal.course import shell
-from shoal.course.cluster_checks import describe_missing_image
+from shoal.course.checks.cluster_checks import describe_missing_image
 from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.shell import PROCESSES_MAX, TOO_LONG, VIRTUAL_S_MAX, ScriptMonitor
 from shoal.course.students import SCRIPT

@@ -11,7 +11,7 @@ from click.testing import CliRunner, Result
 
 from shoal.cli.main import shoal
 from shoal.cli.seed_ranges import parse_seeds
-from shoal.course.load import find
+from shoal.course.loading.load import find
 from shoal.course.workplace import StudentLabFolder
 from shoal.engines import simulator  # noqa: F401 - if first imported under a mock, it would keep that mock
 from tests.shoal.maelstrom.runs import PROGRAMS

@@ -7,10 +7,10 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from shoal.course.load import find
+from shoal.course.loading.load import find
 from shoal.course.students import derive_student_seed
 from shoal.course.submissions import write_files
-from shoal.course.verify import solution_files, wrong_answers
+from shoal.course.teacher.verify import solution_files, wrong_answers
 from tests.support.warm_command import warm_shoal
 
 GRADE = (warm_shoal(), "grade")

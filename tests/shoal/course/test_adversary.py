@@ -8,8 +8,8 @@ from click.testing import CliRunner
 from shoal.cli.main import shoal
 from shoal.course.grading import GradingJob, grade
 from shoal.course.lab import LabError
-from shoal.course.load import LABS, LabFile, find, load
-from shoal.course.verify import DeliberatelyWrongSolution, solution_files, verify
+from shoal.course.loading.load import LABS, LabFile, find, load
+from shoal.course.teacher.verify import DeliberatelyWrongSolution, solution_files, verify
 from tests.tools.mutants import agrees_with_notes, grades
 
 TEMPLATE = LABS / "template-program"

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from shoal.course.autograder import write_autograder
-from shoal.course.load import find, load
+from shoal.course.loading.load import find, load
+from shoal.course.teacher.autograder import write_autograder
 from tests.support.choice import one_in
 from tests.support.sources import ROOT
 

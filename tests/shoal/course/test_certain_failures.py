@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from shoal.course.certain_failures import CertainFailures
-from shoal.course.classroom import ClassGrader
-from shoal.course.exports import find_submissions
+from shoal.course.checks.certain_failures import CertainFailures
 from shoal.course.grade import LabCheckResult, failed_condition_verdict
 from shoal.course.grading import Grading, grade, grade_in_jails, regrade_if_needed
 from shoal.course.lab import Condition, DockerInspectFieldSelector
-from shoal.course.load import find, load
+from shoal.course.loading.load import find, load
+from shoal.course.teacher.classroom import ClassGrader
+from shoal.course.teacher.exports import find_submissions
 from tests.shoal.course.test_real_programs import ALONE, NO_STUB, job, table
 
 SOLUTION = (find("2") / "solution/answer.sh").read_text()

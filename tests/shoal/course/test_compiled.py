@@ -9,7 +9,7 @@ import pytest
 
 from shoal.course.grade import Grade
 from shoal.course.grading import NOT_BUILT, grade
-from shoal.course.load import find
+from shoal.course.loading.load import find
 from shoal.course.submissions import add_starter_library
 from shoal.course.workplace import StudentLabFolder
 from shoal.maelstrom.programs.compiled.builder import BuildError, CompilerRunner

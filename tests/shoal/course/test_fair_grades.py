@@ -5,13 +5,13 @@ import re
 import pytest
 from msgspec.structs import replace
 
+from shoal.course.checks.program_checks import StudentProgramChecker, config_and_seed_for_repetition
+from shoal.course.checks.student_program import jail_limits, prepare_program_invocation
 from shoal.course.grade import run_lab_checks
 from shoal.course.lab import LabError
-from shoal.course.load import LABS, LabFile, built_in_labs, find, load
-from shoal.course.program_checks import StudentProgramChecker, config_and_seed_for_repetition
-from shoal.course.student_program import jail_limits, prepare_program_invocation
+from shoal.course.loading.load import LABS, LabFile, built_in_labs, find, load
 from shoal.course.submissions import write_files
-from shoal.course.verify import DeliberatelyWrongSolution, solution_files, wrong_answers
+from shoal.course.teacher.verify import DeliberatelyWrongSolution, solution_files, wrong_answers
 
 
 def mark_in(run, lab_name, changes, tmp_path, seed=0):

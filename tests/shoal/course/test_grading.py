@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.course.load import find, load
+from shoal.course.loading.load import find, load
 from shoal.course.students import derive_student_seed
 from shoal.course.submissions import write_files
 from tests.shoal.course.handing_in import GRADE, answer, contents, grade, hand_in

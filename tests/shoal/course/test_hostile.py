@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from shoal.course import grading
-from shoal.course.load import find, load
+from shoal.course.loading.load import find, load
 from tests.shoal.course.handing_in import answer, contents, grade, hand_in
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("jails")]

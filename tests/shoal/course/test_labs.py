@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from shoal.course.lab import LabError
-from shoal.course.load import LABS, ORDER, LabFile, built_in_labs, find, load
+from shoal.course.loading.load import LABS, ORDER, LabFile, built_in_labs, find, load
 from shoal.course.students import derive_student_seed
 from shoal.course.submissions import write_files
-from shoal.course.verify import solution_files, verify, wrong_answers
+from shoal.course.teacher.verify import solution_files, verify, wrong_answers
 from tests.support.choice import sampled
 from tests.support.terminal import terminal
 from tests.verdicts.ways import crash

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from shoal.course.grading import GradingJob, grade
-from shoal.course.load import find, load
+from shoal.course.loading.load import find, load
 from shoal.course.students import SCRIPT, derive_student_seed
 from shoal.course.submissions import write_files
-from shoal.course.verify import SOLUTION, solution_files, untested_checks, verify
+from shoal.course.teacher.verify import SOLUTION, solution_files, untested_checks, verify
 from tests.shoal.course.test_labs import BLOCK
 from tests.support.terminal import terminal
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from shoal.course.grading import GradingJob, grade
-from shoal.course.load import find, load
-from shoal.course.verify import DeliberatelyWrongSolution, solution_files
+from shoal.course.loading.load import find, load
+from shoal.course.teacher.verify import DeliberatelyWrongSolution, solution_files
 
 CHANGES = {
     "1: a loop, and a disconnect": [

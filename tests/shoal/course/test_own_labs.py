@@ -12,7 +12,7 @@ import pytest
 from shoal.course.grade import Grade
 from shoal.course.grading import GradingJob, grade
 from shoal.course.lab import LabError
-from shoal.course.load import LabFile
+from shoal.course.loading.load import LabFile
 from shoal.course.submissions import write_files
 from shoal.course.workplace import StudentLabFolder
 from shoal.scenario.invariants.partitions import PartitionBlocksFramesInvariant

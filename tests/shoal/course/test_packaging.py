@@ -8,13 +8,13 @@ import tarfile
 import pytest
 
 from shoal.course.archives import UnreadableSubmission
-from shoal.course.classroom import ClassGrader
-from shoal.course.exports import find_submissions
 from shoal.course.lab import LabError
-from shoal.course.load import LABS, find, load
+from shoal.course.loading.load import LABS, find, load
 from shoal.course.students import derive_student_seed, parse_key_value_lines
 from shoal.course.submissions import STARTERS, read_student_work, write_files
-from shoal.course.verify import solution_files, wrong_answers
+from shoal.course.teacher.classroom import ClassGrader
+from shoal.course.teacher.exports import find_submissions
+from shoal.course.teacher.verify import solution_files, wrong_answers
 from tests.shoal.course.handing_in import answer, grade
 from tests.shoal.course.test_submissions import zipped
 

@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from shoal.course.checks.program_checks import StudentProgramChecker
+from shoal.course.checks.student_program import jail_limits, prepare_program_invocation
 from shoal.course.grade import run_lab_checks
 from shoal.course.grading import GradingJob, grade
-from shoal.course.load import LABS, built_in_labs, find, load
-from shoal.course.program_checks import StudentProgramChecker
-from shoal.course.student_program import jail_limits, prepare_program_invocation
+from shoal.course.loading.load import LABS, built_in_labs, find, load
 from shoal.course.submissions import write_files
-from shoal.course.verify import solution_files, wrong_answers
+from shoal.course.teacher.verify import solution_files, wrong_answers
 from tests.support.choice import one_in, sampled
 
 pytestmark = pytest.mark.slow

@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from shoal.cluster.live import compose_binary
-from shoal.course import formats, pages
 from shoal.course.grade import Grade
 from shoal.course.grading import Grading, GradingJob, grade, regrade_if_needed
-from shoal.course.load import built_in_labs, find, load
+from shoal.course.loading.load import built_in_labs, find, load
 from shoal.course.submissions import read_student_work, write_files
-from shoal.course.verify import solution_files
+from shoal.course.teacher import formats, pages
+from shoal.course.teacher.verify import solution_files
 from shoal.node.errors import Unavailable
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("docker_cli")]

@@ -7,9 +7,9 @@ from click.testing import CliRunner
 
 from shoal.cli.main import shoal
 from shoal.course.lab import LabError
-from shoal.course.load import LabFile, find
+from shoal.course.loading.load import LabFile, find
 from shoal.course.submissions import write_files
-from shoal.course.verify import solution_files
+from shoal.course.teacher.verify import solution_files
 from tests.shoal.course.commit_mistakes import MISTAKES, RIGHT, with_mistake
 from tests.shoal.course.test_fair_grades import mark_in
 from tests.support.choice import sampled

@@ -12,8 +12,8 @@ import pytest
 
 from shoal.course import students
 from shoal.course.archives import UnreadableSubmission
-from shoal.course.exports import find_submissions
 from shoal.course.submissions import read_student_work, write_files
+from shoal.course.teacher.exports import find_submissions
 
 
 def zipped(files: dict[str, bytes]) -> bytes:

@@ -8,7 +8,7 @@ from click.testing import CliRunner
 import shoal
 from shoal.cli.commands.scenario import check
 from shoal.cluster.layout import ClusterOptions, build_node_entries
-from shoal.course.load import LabFile, find, load
+from shoal.course.loading.load import LabFile, find, load
 from shoal.node import config
 
 WITHOUT_EFFECT = {

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 import shoal
-from shoal.course.autograder import write_autograder
 from shoal.course.grading import GradingJob, grade
-from shoal.course.load import load as load_lab
+from shoal.course.loading.load import load as load_lab
+from shoal.course.teacher.autograder import write_autograder
 from shoal.scenario.files.load import ScenarioError, load, parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.schema.topology import topology_of

@@ -15,7 +15,7 @@ import sys
 
 from client import REFUSED, inheritance
 
-PACKAGES = ("cli", "cli.commands", "course", "engines", "maelstrom", "report", "search", "web")
+PACKAGES = "cli cli.commands course course.teacher engines maelstrom report search web"
 """Their modules import nearly all that a command needs."""
 
 
@@ -23,7 +23,7 @@ PACKAGES = ("cli", "cli.commands", "course", "engines", "maelstrom", "report", "
 def import_modules():
     """Import them for the first command: many sessions of tests have none."""
     gc.disable()
-    for name in PACKAGES:
+    for name in PACKAGES.split():
         for module in pkgutil.iter_modules(importlib.import_module(f"shoal.{name}").__path__):
             if module.name != "__main__":
                 importlib.import_module(f"shoal.{name}.{module.name}")

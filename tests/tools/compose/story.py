@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import shlex
 
-from shoal.course.load import find
+from shoal.course.loading.load import find
 from shoal.course.students import derive_student_seed
-from shoal.course.verify import solution_files
+from shoal.course.teacher.verify import solution_files
 from tests.tools.compose.terminal import Terminal, block_of
 
 STUDENT = "Ada Lovelace"

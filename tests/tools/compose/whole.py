@@ -12,9 +12,9 @@ import time
 from pathlib import Path
 
 from shoal.cluster.authority import create_certificate_authority, issue_certificate
-from shoal.course.load import find
+from shoal.course.loading.load import find
 from shoal.course.students import derive_student_seed
-from shoal.course.verify import solution_files
+from shoal.course.teacher.verify import solution_files
 from shoal.node.edge.tls.x509 import CertificateSubject
 from tests.tools.compose.images import ROOT
 from tests.tools.compose.project import Failed, Project

@@ -9,7 +9,7 @@ import pytest
 from shoal.course.guest.gaps import GapRecord
 from shoal.course.guest.package_index import PackageIndex
 from shoal.course.image.omissions import describe_omissions
-from shoal.course.load import LabFile
+from shoal.course.loading.load import LabFile
 from shoal.node.builder.account import BuildAccount
 from shoal.node.builder.dockerfile import (
     InstructionError,

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from shoal.course.load import LABS
+from shoal.course.loading.load import LABS
 from shoal.course.submissions import write_files
-from shoal.course.verify import solution_files, verify, wrong_answers
+from shoal.course.teacher.verify import solution_files, verify, wrong_answers
 from tests.node.images.terminal import Terminal
 from tests.shoal.course.handing_in import GRADE, contents, grade, hand_in
 from tests.shoal.course.image.wheels import write_wheel

@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from shoal.course.autograder import write_autograder
-from shoal.course.dead_containers import describe_deaths, find_deaths
+from shoal.course.checks.dead_containers import describe_deaths, find_deaths
+from shoal.course.checks.tries import with_tries
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict, run_lab_checks
 from shoal.course.lab import LabError
-from shoal.course.lab_files import requirements_of
-from shoal.course.load import LABS, built_in_labs, load
+from shoal.course.loading.lab_files import requirements_of
+from shoal.course.loading.load import LABS, built_in_labs, load
 from shoal.course.submissions import read_student_work, write_files
-from shoal.course.tries import with_tries
+from shoal.course.teacher.autograder import write_autograder
 from shoal.judge.verdict import Verdict
 from shoal.node.model.output_events import Ended, Named, Started, Wrote
 from shoal.scenario.worlds.transcript import ContainerOutputCollector

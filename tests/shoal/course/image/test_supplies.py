@@ -11,7 +11,7 @@ from shoal.course.guest import packages
 from shoal.course.guest.images import LabImage, images_for_submission
 from shoal.course.guest.packages import PythonTarget
 from shoal.course.lab import LabError
-from shoal.course.load import LabFile
+from shoal.course.loading.load import LabFile
 from shoal.guest.progress import Progress
 from tests.shoal.course.image.wheels import write_wheel
 

@@ -10,12 +10,12 @@ from typing import NamedTuple
 
 import msgspec
 
+from shoal.course.checks.messages import MessageSenderTracker, NodeResponseRecorder
+from shoal.course.checks.reasons import feedback_for_finding
+from shoal.course.checks.rules import RulesFileErrorMessage, make_history_checker, make_request_generators
+from shoal.course.checks.searches import NO_SEARCH, SearchCoverage
 from shoal.course.grade import ConditionOutcome
 from shoal.course.lab import Condition, Lab, LabError, LabRunConfig
-from shoal.course.messages import MessageSenderTracker, NodeResponseRecorder
-from shoal.course.reasons import feedback_for_finding
-from shoal.course.rules import RulesFileErrorMessage, make_history_checker, make_request_generators
-from shoal.course.searches import NO_SEARCH, SearchCoverage
 from shoal.judge.history import Operation
 from shoal.judge.verdict import Finding, Verdict
 from shoal.maelstrom import steps

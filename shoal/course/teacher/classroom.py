@@ -17,18 +17,18 @@ from threading import Event
 
 import msgspec
 
-from shoal.course import formats, pages
 from shoal.course.archives import UnreadableSubmission
 from shoal.course.earlier_work import migrate_old_submission
-from shoal.course.exports import Submission
 from shoal.course.grade import Grade
 from shoal.course.guest.boot import fetch_supplies
-from shoal.course.isolation import grade_in_subprocess
 from shoal.course.job import TIME_LIMIT_S, GradingJob
 from shoal.course.lab import LabError
-from shoal.course.load import LabFile
+from shoal.course.loading.load import LabFile
 from shoal.course.students import STUDENT, derive_student_seed, is_same_name, parse_student_file
 from shoal.course.submissions import StudentWork, read_student_work
+from shoal.course.teacher import formats, pages
+from shoal.course.teacher.exports import Submission
+from shoal.course.teacher.isolation import grade_in_subprocess
 from shoal.course.values import canonical_form
 from shoal.decoding import prepared
 from shoal.pools.process_pool import assign_cpus

@@ -65,7 +65,7 @@ if [[ $answer == real ]]; then
     apt-get install --yes --no-install-recommends bc bison busybox-static crun flex gcc iproute2 libc6-dev make nftables
     # Each submission gets a new container, which would build the kernel and fetch the lab's supplies again.
     venv/bin/python -c 'import pathlib
-from shoal.course import load
+from shoal.course.loading import load
 from shoal.course.guest import boot
 file = load.load(next(pathlib.Path("lab").iterdir()))
 boot.prepare_boot(file, file.parse_with_seed(0), "", {}, trusts=True)'

@@ -12,11 +12,11 @@ from collections.abc import Sequence
 from importlib.metadata import version
 from pathlib import Path
 
-from shoal.course.load import FILE, LabFile
-from shoal.course.rules import RULES
+from shoal.course.checks.rules import RULES
+from shoal.course.loading.load import FILE, LabFile
 from shoal.course.submissions import STARTERS
 
-SHOAL = Path(__file__).parents[1]
+SHOAL = Path(__file__).parents[2]
 SETUP = Path(__file__).with_name("autograder_setup.sh")
 LOCKS = (SHOAL / "course/runtime.lock", SHOAL.parent / "requirements/runtime.lock")
 """The paths of the dependency lock file: where setup.py installs it, and in the repository."""

@@ -16,8 +16,8 @@ from functools import cache, partial
 from typing import Any, NamedTuple
 
 from shoal.cluster.simulated.driver import SimulationDriver
-from shoal.course.cluster_checks import initial_cluster_state
-from shoal.course.load import LabFile
+from shoal.course.checks.cluster_checks import initial_cluster_state
+from shoal.course.loading.load import LabFile
 from shoal.course.values import contains_whole_value
 from shoal.simulator.testbed import SimulatedTestbed
 

@@ -13,12 +13,12 @@ from msgspec.structs import asdict, replace
 
 from shoal.advice.suggestions import suggested_command
 from shoal.cluster.simulated.recording import InitialState
-from shoal.course.certain_failures import CertainFailures
-from shoal.course.dead_containers import describe_deaths, find_deaths
+from shoal.course.checks.certain_failures import CertainFailures
+from shoal.course.checks.dead_containers import describe_deaths, find_deaths
+from shoal.course.checks.packet_looks import command_to_look_at
+from shoal.course.checks.tries import DrawnCondition
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict, format_value, satisfies_condition
 from shoal.course.lab import Condition, DockerInspectFieldSelector, Lab
-from shoal.course.packet_looks import command_to_look_at
-from shoal.course.tries import DrawnCondition
 from shoal.judge.verdict import Verdict
 from shoal.scenario.docker.client import DockerClient, error_message
 from shoal.scenario.files.write import scenario_to_yaml

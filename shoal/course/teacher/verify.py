@@ -14,11 +14,11 @@ from shoal.course.grade import Grade, satisfies_condition
 from shoal.course.grading import grade
 from shoal.course.job import GradingJob
 from shoal.course.lab import Lab, LabError
-from shoal.course.lab_files import read_folder
-from shoal.course.leaks import find_leaked_answers
-from shoal.course.load import load, read_text
+from shoal.course.loading.lab_files import read_folder
+from shoal.course.loading.load import load, read_text
 from shoal.course.students import ANSWERS
 from shoal.course.submissions import add_starter_library
+from shoal.course.teacher.leaks import find_leaked_answers
 from shoal.scenario.files.load import ScenarioError, convert_and_validate, parse_yaml
 from shoal.scenario.schema.values import Struct
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from shoal.course.image_lab_errors import find_image_lab_errors
+from shoal.course.checks.reasons import required_feedback_keys
+from shoal.course.checks.rules import RULES
+from shoal.course.checks.searches import find_search_errors
+from shoal.course.checks.tries import find_random_fault_errors
 from shoal.course.lab import Condition, Lab, LabRunConfig
-from shoal.course.reasons import required_feedback_keys
-from shoal.course.rules import RULES
-from shoal.course.searches import find_search_errors
-from shoal.course.tries import find_random_fault_errors
+from shoal.course.loading.image_lab_errors import find_image_lab_errors
 from shoal.maelstrom import steps
 from shoal.maelstrom.adversary import POINT_KINDS
 from shoal.maelstrom.workloads.catalogue import WORKLOADS

@@ -17,6 +17,7 @@ from typing import Any
 from msgspec.structs import asdict, replace
 
 from shoal.advice.suggestions import suggested_command
+from shoal.course.checks.rules import RULES, defined_function_names
 from shoal.course.lab import (
     WHOLE_COMMAND,
     Condition,
@@ -26,9 +27,8 @@ from shoal.course.lab import (
     LabRunConfig,
     LabRunConfigWithRules,
 )
-from shoal.course.lab_errors import find_cluster_section_errors, find_lab_definition_errors
-from shoal.course.lab_files import find_missing_file_errors, read_lab_files
-from shoal.course.rules import RULES, defined_function_names
+from shoal.course.loading.lab_errors import find_cluster_section_errors, find_lab_definition_errors
+from shoal.course.loading.lab_files import find_missing_file_errors, read_lab_files
 from shoal.node.text import TextDecodeError, decode_text
 from shoal.scenario.files.load import ScenarioError, convert_and_validate, parse_yaml, raise_first_problem
 from shoal.scenario.files.node_settings import announce_settings
@@ -39,7 +39,7 @@ from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.topology import InvalidSites
 from shoal.scenario.validation.problems import Problem
 
-LABS = Path(__file__).parents[1] / "labs"
+LABS = Path(__file__).parents[2] / "labs"
 FILE = "lab.yaml"
 ORDER = (1, 2, 3, 4, 19, 5, 20, 6, 7, 8, 9, 15, 10, 16, 11, 12, 17, 13, 18, 14)
 """The numbers of Shoal's labs, so that each builds on those before it. A lab keeps its number for ever."""
