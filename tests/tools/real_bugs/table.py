@@ -119,6 +119,8 @@ BUGS = {
         FIXED_NATS,
         ("^fault .*docker kill(?s:.*)^log .*Initiating Shutdown(?s:.*)Error decrypting our stream metafile",),
     ),
+    # In 3.9, a power failure after a kill can leave the unsynced old log empty, which matches this cause too.
+    # If it leaves a gap instead, addCommittedProposal in ZKDatabase.java rejects that.
     "zookeeper-2332": Bug(
         "https://issues.apache.org/jira/browse/ZOOKEEPER-2332",
         "zookeeper/search.yaml",

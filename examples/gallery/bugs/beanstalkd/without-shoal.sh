@@ -1,5 +1,7 @@
 #!/bin/sh
 # Shows that beanstalkd loses a confirmed job if it dies just after it has removed an old log.
+# moveone in walg.c calls filermjob before walwrite. For the last job of a log, the first call removes that
+# log, and only the second stores the job again.
 # Usage: without-shoal.sh PATH_OF_BEANSTALKD. It needs strace, and the free port 11300.
 set -u
 server=$1 client="$(dirname "$0")/client.py" data=$(mktemp -d)

@@ -1,5 +1,6 @@
 #!/bin/sh
 # Shows that a server of Consul stays outside its cluster if all servers restart while it is cut off.
+# The others remove it from Raft, and it has no leader a minute after the cut.
 # Usage: without-shoal.sh PATH_OF_CONSUL. It needs ip and curl.
 set -eu
 [ "${2:-}" = inside ] || exec unshare --net --mount --map-root-user sh "$0" "$1" inside

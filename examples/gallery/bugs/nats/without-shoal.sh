@@ -1,5 +1,6 @@
 #!/bin/sh
 # Shows that NATS skips a stream after it has died between the two files of an update.
+# writeStreamMeta in server/filestore.go replaces meta.inf and then meta.sum. The messages stay on the disk.
 # Usage: without-shoal.sh PATH_OF_NATS_SERVER. It needs strace, and the free port 4222.
 set -u
 server=$1 admin="$(dirname "$0")/admin.py" data=$(mktemp -d)

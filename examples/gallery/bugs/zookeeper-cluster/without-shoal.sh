@@ -1,5 +1,7 @@
 #!/bin/sh
 # Shows that ZooKeeper no longer starts if it is killed while it recovers its epoch from currentEpoch.tmp.
+# A power failure can undo the rename of that file; this script does so itself. The next start reads the file,
+# and truncates it to write it again (loadDataBase in QuorumPeer.java). A kill then leaves it empty.
 # Usage: without-shoal.sh FOLDER_OF_JARS. It needs java and strace.
 set -eu
 [ "${2:-}" = inside ] || exec unshare --net --map-root-user sh "$0" "$1" inside
