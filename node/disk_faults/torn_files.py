@@ -1,6 +1,6 @@
 """Decides what a power failure leaves of a file's content. Simulations and data folders both use it.
 
-This is the strict model. docs/reference/experiments/disks.md says where it differs from ext4 and XFS. ext4.py
+This is the strict model. docs/reference/experiments/disks.md says where a real disk can lose more. ext4.py
 has the milder model, and changed_names.py decides about directory entries.
 
 The idea
