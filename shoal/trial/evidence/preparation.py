@@ -1,4 +1,7 @@
-"""Finds the services in which the tests only prepare their requests, as with a wait for a database."""
+"""Finds the services in which the tests only prepare their requests, as with a wait for a database.
+
+An outage of such a service begins after those commands. Otherwise the tests would never reach a request.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
 """Decides whether an experiment counts although its tests ran in a private view of the user's folders.
 
 A view can make tests fail, and can make them do less. So it only ever shows that nothing new went wrong.
+The first copy therefore repeats each new finding, each pass with fewer requests than usual, and each failure
+that no failed request or job, stopped service or known wrong data explains.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Lets one copy of a project run its tests while no other copy does."""
+"""Lets one copy of a project run its tests while no other copy does.
+
+A failure is confirmed in such a turn, so that the load of the other copies' tests cannot be its cause.
+"""
 
 from __future__ import annotations
 
