@@ -1,7 +1,7 @@
 # The commands for this project. Each one first creates or updates .venv, so you do not have to install anything.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all test-rootless quick coverage docs samples bench differential fresh stock compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
+.PHONY: help demo dist test test-all test-rootless quick coverage docs samples bench differential fresh stock compose-test explore maelstrom nemesis check lint-fix proto lock clean runtime dev
 MAKEFLAGS += --no-print-directory
 
 # No container of a test or benchmark reaches the internet.
@@ -30,6 +30,9 @@ help: ## show this list
 
 demo: runtime ## take the guided tour; with a pause after each part: make demo ARGS=--step
 	@$(call with_system_packages,.venv/bin/shoal demo $(ARGS))
+
+dist: runtime ## build the wheel and the source archive of the last commit into dist/, with their checksums
+	@sh requirements/dist.sh
 
 test: dev ## run the ordinary tests, in about five minutes and without a network; only some: make test ARGS="tests/node/wire -k vxlan"
 ifdef ARGS

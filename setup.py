@@ -65,13 +65,17 @@ class Part:
 
 
 CODE = ("**/*.py", "**/*.pyi")
+PAGES = ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE")
 PARTS = (
     Part("node", "shoal/node", CODE),
     Part("kvstore", "shoal/kvstore", CODE),
     # Students install the labs without their solutions.
     Part("labs", "shoal/labs", ("*/lab.yaml", "*/text.md", "*/rules.py", "starters/*/*.*", "template*/**/*")),
-    Part("deploy/plugins/example.py", "shoal/cli/tour/example_plugin.py"),
+    # The manual and the files to which it links keep their layout (shoal/machine/installation.py).
+    Part("docs", "shoal/docs", ("**/*.md", "**/*.png", "*.json"), is_linked=False),
+    *(Part(name, f"shoal/{name}", is_linked=False) for name in PAGES),
     Part("examples", "shoal/examples", ("**/*",), is_linked=False),
+    Part("deploy", "shoal/deploy", ("plugins/*.py", "grafana/*", "*.service"), is_linked=False),
     Part("requirements/runtime.lock", "shoal/course/runtime.lock", is_linked=False),
 )
 PRIVATE_FOLDER = "shoal.libs"

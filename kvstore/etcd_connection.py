@@ -18,6 +18,7 @@ import grpc.aio
 from aetcd import rpc
 
 from shoal.machine import timeouts
+from shoal.machine.installation import manual_page
 
 from .errors import StoreError, StoreUnavailable, WriteOutcomeUnknown
 from .etcd_messages import MATCHES_ALL
@@ -56,7 +57,7 @@ REFUSALS = (
 """The status codes with which etcd rejects a request (etcd: api/v3rpc/rpctypes/error.go)."""
 
 NO_SPACE = "database space exceeded"
-MAKE_SPACE = "compact and defragment it, and disarm its alarm NOSPACE (docs/reference/cluster/machines.md)"
+MAKE_SPACE = f"compact and defragment it, and disarm its alarm NOSPACE ({manual_page('reference/cluster/machines.md')})"
 
 SERVER_NAME = "etcd"
 """The DNS name in every member's certificate. A target with several addresses has no name to verify."""

@@ -16,6 +16,7 @@ from enum import StrEnum
 from typing import Protocol, runtime_checkable
 
 from shoal.kvstore.store import Store
+from shoal.machine.installation import manual_page
 
 from .errors import Unavailable
 
@@ -355,7 +356,7 @@ class NullSwarmStoreProvider:
     async def start(self) -> tuple[str, ...]:
         raise Unavailable(
             "nothing here can start a store for a new swarm: use hosts of `shoal up --no-swarm`, "
-            "or start this host with --store (docs/reference/cluster/machines.md)"
+            f"or start this host with --store ({manual_page('reference/cluster/machines.md')})"
         )
 
     def create_store_client(self, addresses: tuple[str, ...]) -> Store:

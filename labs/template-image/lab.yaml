@@ -1,4 +1,4 @@
-# docs/guides/bring-your-assignment.md of Shoal explains this lab.
+# The guide "Bring your assignment" in Shoal's manual explains this lab.
 title: A replicated store
 aim: stay causally consistent in a partition
 submission: {dockerfile: Dockerfile, tag: store}

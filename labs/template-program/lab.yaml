@@ -1,4 +1,4 @@
-# docs/reference/course/lab-format.md of Shoal describes all keys.
+# The page "The format of a lab" in Shoal's manual describes all keys.
 title: The largest number
 aim: agree in the end
 vary:                               # each student gets other values

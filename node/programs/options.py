@@ -37,7 +37,7 @@ class MissingArgument(UnsupportedUsage):
         """Return the error message that ``program`` prints."""
         return (
             f"{program}: an argument is missing: "
-            f"docs/reference/experiments/simulation.md shows what this small {program} knows"
+            f'the page "Simulation" of the manual shows what this small {program} knows'
         )
 
 

@@ -28,7 +28,7 @@ INSTEAD = {
     "tr": _SCRIPT,
     "uname": "use hostname, or `cat /etc/os-release`",
     "uniq": _SCRIPT,
-    "which": "use the list in docs/reference/experiments/simulation.md",
+    "which": 'use the list on the page "Simulation" of the manual',
     "yes": "use `while true; do echo y; done`",
 }
 SHELL_INSTEAD = {

@@ -15,17 +15,16 @@ from pathlib import Path
 
 import msgspec
 
+from shoal.advice.packages import PIPX_RECEIPT, UV_RECEIPT
 from shoal.advice.python_imports import find_imports
 from shoal.advice.suggestions import suggested_command
 from shoal.linux.root_advice import is_in_image
+from shoal.machine.installation import installed_path
 
 PACKAGE = Path(__file__).parents[1]
-EXAMPLES = (PACKAGE / "examples", PACKAGE.parent / "examples")
-"""The folders of the examples: in an installed package, and in the repository."""
+EXAMPLES = Path(installed_path("examples"))
 SITE_PACKAGES = Path(msgspec.__file__).parents[1]
 """Where Shoal's requirements are installed."""
-TOOL_RECEIPTS = ("pipx_metadata.json", "uv-receipt.toml")
-"""With these files, pipx and uv mark an environment that they have made for one tool."""
 PROJECT_ENVIRONMENTS = (".venv", "venv")
 TEST_PACKAGES = frozenset({"pytest", "shoal"})
 """A test imports these, and often lies in the folder of its programs."""
@@ -42,7 +41,8 @@ def is_environment_made_for_shoal(prefix: Path | None = None) -> bool:
     """Return whether an environment, by default that of this process, exists only to run Shoal."""
     prefix = prefix or Path(sys.prefix)
     is_of_clone = prefix.resolve() == (PACKAGE.parent / ".venv").resolve()
-    return is_of_clone or is_in_image() or any((prefix / name).exists() for name in TOOL_RECEIPTS)
+    is_of_tool = (prefix / PIPX_RECEIPT).exists() or (prefix / UV_RECEIPT).exists()
+    return is_of_clone or is_of_tool or is_in_image()
 
 
 def find_users_environment(folders: Iterable[Path] = ()) -> Path | None:
@@ -65,7 +65,7 @@ def find_users_environment(folders: Iterable[Path] = ()) -> Path | None:
 
 def is_example(path: Path) -> bool:
     """Return whether a file or folder is among Shoal's examples, which are written for its packages."""
-    return any(path.resolve().is_relative_to(folder.resolve()) for folder in EXAMPLES)
+    return path.resolve().is_relative_to(EXAMPLES.resolve())
 
 
 def describe_borrowed_packages(

@@ -8,12 +8,18 @@ from __future__ import annotations
 
 import os
 import platform
+import shlex
+import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Literal, NamedTuple
 
 from shoal.linux.root_advice import is_in_image
+from shoal.machine.installation import IS_CLONE
 
+PIPX_RECEIPT, UV_RECEIPT = "pipx_metadata.json", "uv-receipt.toml"
+"""With these files, pipx and uv mark an environment that they have made for one tool."""
 Family = Literal["debian", "ubuntu", "fedora", "arch", ""]
 
 
@@ -143,7 +149,22 @@ def python_packages_advice() -> str:
     """Return a sentence on how to get the Python packages that this version of Shoal needs."""
     if is_in_image():
         return install_command(again=True)
-    return 'run "make runtime" in the clone of Shoal, or install Shoal again'
+    return 'run "make runtime" in the clone of Shoal' if IS_CLONE else "install Shoal again"
+
+
+def python_install_command(package: str) -> str:
+    """Return the shell command that adds a package from PyPI to the environment in which Shoal runs.
+
+    A plain `pip` would install it elsewhere if Shoal is a tool of pipx or uv, whose environments have no pip.
+    """
+    if is_in_image():
+        return f"pip install {package}"
+    prefix, python = Path(sys.prefix), shlex.quote(sys.executable)
+    if (prefix / PIPX_RECEIPT).exists():
+        return f"pipx inject {shlex.quote(prefix.name)} {package}"
+    if (prefix / UV_RECEIPT).exists():
+        return f"uv pip install --python {python} {package}"
+    return f"{python} -m pip install {package}"
 
 
 def _translate_package_names(packages: tuple[str, ...], names: Mapping[str, str]) -> list[str]:

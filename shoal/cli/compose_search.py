@@ -20,6 +20,7 @@ from shoal.cli.scenario_results import scenario_report
 from shoal.cli.seed_ranges import is_seed_count
 from shoal.cli.terminal import print_stderr_line, set_status_line
 from shoal.cluster.testbed.compose.runner import project_env_var_assignments, read_model
+from shoal.machine.installation import manual_page
 from shoal.scenario.files.load import ScenarioError, resolve_references
 from shoal.scenario.files.write import scenario_to_short_yaml
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
@@ -118,7 +119,7 @@ class ProjectSurvey:
         return (
             f"{self.project} runs no store that Shoal has a ready client for. To test the project with its "
             f'own tests, run "{self._command("try")}". For a store of your own, write a scenario with a '
-            "workload (docs/reference/experiments/search.md)"
+            f"workload ({manual_page('reference/experiments/workloads.md')})"
         )
 
     def _save(self, survey: Survey) -> Path:

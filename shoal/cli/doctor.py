@@ -30,6 +30,7 @@ from shoal.guest.kernel.source import KernelSource
 from shoal.guest.modes import why_no_fast_mode
 from shoal.linux.root_advice import is_in_image
 from shoal.machine.architecture import why_no_guest_kernel
+from shoal.machine.installation import manual_page
 from shoal.maelstrom.programs import node_js
 from shoal.maelstrom.programs.compiled import go, java, rust
 from shoal.maelstrom.programs.launcher import StartError
@@ -235,7 +236,7 @@ def _check_resource_limits() -> DoctorCheckResult:
     if missing := [option for option, limit in OPTIONS.items() if limit not in found]:
         needs = "that needs systemd and cgroup version 2"
         how = (
-            ". docs/reference/install.md says how WSL 2 gets them"
+            f". {manual_page('reference/install.md')} says how WSL 2 gets them"
             if LinuxDistribution.current().is_wsl
             else ""
         )

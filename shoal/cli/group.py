@@ -11,7 +11,7 @@ from types import FrameType
 import click
 
 from shoal.cli.output import print_error
-from shoal.cli.overview import COMMANDS, EXAMPLES, SUMMARY, help_sections
+from shoal.cli.overview import COMMANDS, EXAMPLES, PLACES, SUMMARY, help_sections
 from shoal.cli.terminal import sanitize_stdout_and_stderr
 from shoal.cluster.record import ClusterError, NoSuchNode, disk_full_message, home
 from shoal.machine import descriptor_limit
@@ -70,6 +70,7 @@ class LazyCommandGroup(click.Group):
     cls=LazyCommandGroup,
     context_settings={"help_option_names": ["-h", "--help"]},
     help="\n".join((SUMMARY, "", "\b", *EXAMPLES)),
+    epilog="\n".join(("\b", *PLACES)),
 )
 @click.version_option(package_name="shoal")
 def shoal() -> None:

@@ -14,6 +14,7 @@ import click
 
 from shoal.advice.suggestions import CLUSTER_VARIABLE, DEFAULT_CLUSTER, STUDENT_FILE, default_cluster
 from shoal.cli.parameter_types import CLUSTER
+from shoal.machine.installation import manual_page
 
 if TYPE_CHECKING:
     from rich.table import Table
@@ -164,3 +165,8 @@ def print_next_step(command: str, why: str = "") -> None:
 def print_error(text: str) -> None:
     """Print an error message on stderr."""
     click.echo(f"shoal: {text}", err=True)
+
+
+def manual_epilog(page: str) -> str:
+    """Return the last paragraph of a command's help, which names its page. click does not wrap the path."""
+    return f"\b\nManual: {manual_page(page)}"

@@ -1,6 +1,8 @@
-"""The subcommands of `shoal` with their summaries, and the text of `shoal --help`. It imports nothing."""
+"""The subcommands of `shoal` with their summaries, and the text of `shoal --help`. It loads quickly."""
 
 from __future__ import annotations
+
+from shoal.machine.installation import installed_path, manual_page
 
 SUMMARY = "Run emulated Docker hosts, and find out which faults break a system."
 EXAMPLES = (
@@ -11,6 +13,7 @@ EXAMPLES = (
     "shoal try -- pytest tests/       find out what breaks ./compose.yaml",
     "shoal lab list                   show the labs of the course",
 )
+PLACES = (f"Manual:   {manual_page()}", f"Examples: {installed_path('examples')}")
 SECTIONS = {
     "Run a cluster": {
         "doctor": "Check what works on this machine, and what is missing.",
@@ -98,4 +101,5 @@ def help_text(program: str) -> str:
     for heading, commands in help_sections().items():
         width = max(map(len, commands))
         lines += ["", f"{heading}:", *(f"  {name:{width}}  {summary}" for name, summary in commands.items())]
+    lines += ["", *(f"  {place}" for place in PLACES)]
     return "\n".join(lines) + "\n"

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from shoal.machine.installation import manual_page
+
 CPUINFO = Path("/proc/cpuinfo")
 
 
@@ -21,7 +23,7 @@ def can_hide_random_instructions() -> bool:
 
 def advice_for_differing_replay() -> str:
     """Return where a user should look for the reason why a seed gave two different runs in the guest."""
-    advice = "see docs/reference/experiments/guest-kernel.md"
+    advice = f"see {manual_page('reference/experiments/guest-kernel.md')}"
     if not can_hide_random_instructions():
         advice += (
             ".\nA possible cause: this processor lacks cpuid_fault, so programs can take random numbers "

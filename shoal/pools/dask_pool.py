@@ -11,8 +11,10 @@ from contextlib import contextmanager
 from importlib.metadata import version
 from typing import Any
 
+from shoal.advice.packages import python_install_command
 from shoal.linux.root_advice import is_in_image
 from shoal.machine import timeouts
+from shoal.machine.installation import manual_page
 from shoal.node.errors import Failed, InvalidParameter
 
 CONNECT_S = 10
@@ -40,13 +42,14 @@ def dask_executor(address: str, *, insecure: bool) -> Iterator[Executor | None]:
     except ImportError:
         # In the console, the command shoal does not see the packages that pip installs.
         then = ', and start Shoal as "python -m shoal"' if is_in_image() else ""
-        raise Failed(f"--on needs Dask, here and on all workers: pip install distributed{then}") from None
+        install = python_install_command("distributed")
+        raise Failed(f"--on needs Dask, here and on all workers: {install}{then}") from None
     dask: Any = distributed
     try:
         if address.startswith("tls://") and not dask.Security().get_connection_args("client")["ssl_context"]:
             raise Failed(
                 "Dask has no certificates: set distributed.comm.tls "
-                "(see docs/reference/experiments/search.md)"
+                f"(see {manual_page('reference/experiments/search.md')})"
             )
         client = dask.Client(
             address, timeout=CONNECT_S * timeouts.timeout_scale_factor(), set_as_default=False

@@ -6,12 +6,13 @@ from collections.abc import Sequence
 from itertools import zip_longest
 
 from shoal.judge.verdict import Line
+from shoal.machine.installation import manual_page
 
 LENGTH_MAX = 200
 """How many characters of a line are shown."""
 LEAD = 40
 """How many characters are shown before the first one that differs."""
-SIMULATOR_ADVICE = "see docs/reference/experiments/simulation.md"
+SIMULATOR_ADVICE = f"see {manual_page('reference/experiments/simulation.md')}"
 
 
 def first_difference(first: Sequence[Line], second: Sequence[Line], advice: str = SIMULATOR_ADVICE) -> str:

@@ -7,10 +7,12 @@ import hashlib
 import os
 from pathlib import Path
 
+from shoal.machine.installation import COMPANIONS
+
 ROOT = Path(__file__).parents[1]
 SUFFIXES = (".py", ".sh", ".js", ".go")
-LEFT_OUT = ("__pycache__", "labs", "examples")
-"""Folders that are not hashed. Each job includes its lab's text, and a clone has its examples elsewhere."""
+LEFT_OUT = ("__pycache__", "labs", *COMPANIONS)
+"""Folders that are not hashed. Each job includes its lab's text, and a clone has the others elsewhere."""
 
 
 @functools.cache

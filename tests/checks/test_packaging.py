@@ -17,7 +17,7 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from tests.support.sources import ROOT, Links, copy_sources
+from tests.support.sources import PAGES, ROOT, Links, copy_sources
 
 pytestmark = pytest.mark.slow
 
@@ -26,6 +26,10 @@ OFFLINE = ("--no-index", "--no-deps", "--no-build-isolation", "--no-cache-dir")
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 NOT_INSTALLED = re.compile(
     r"__pycache__|shoal/labs/\d[^/]*/(solution/|wrong\.yaml|notes\.md)|scenario\.schema\.json"
+)
+COMPANIONS = (
+    *("examples/**/*", "docs/**/*.md", "docs/images/*", "docs/*.json", *PAGES),
+    *("deploy/plugins/example.py", "deploy/grafana/shoal.json", "deploy/shoal-node.service"),
 )
 
 
@@ -58,7 +62,7 @@ def differences(source: str | Path, site: Path) -> list[str]:
     found = files_in(site)
     expected = {name: data for name, data in files_in(ROOT).items() if not NOT_INSTALLED.search(name)}
     expected["shoal/course/runtime.lock"] = (ROOT / "requirements/runtime.lock").read_bytes()
-    for path in (ROOT / "examples").rglob("*"):
+    for path in (path for pattern in COMPANIONS for path in ROOT.glob(pattern)):
         if path.is_file() and "__pycache__" not in path.parts:
             expected[f"shoal/{path.relative_to(ROOT)}"] = path.read_bytes()
     return sorted(name for name in {*found, *expected} if found.get(name) != expected.get(name))

@@ -7,8 +7,9 @@ from pathlib import Path
 from typing import Literal
 
 ROOT = Path(__file__).parents[2]
-FILES = ("pyproject.toml", "setup.py", "MANIFEST.in", "README.md", "LICENSE", "Makefile", ".gitattributes")
-FOLDERS = ("shoal", "node", "kvstore", "labs", "deploy", "requirements", "examples")
+PAGES = ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE")
+FILES = ("pyproject.toml", "setup.py", "MANIFEST.in", "Makefile", "compose.yaml", ".gitattributes", *PAGES)
+FOLDERS = ("shoal", "node", "kvstore", "labs", "deploy", "requirements", "examples", "docs")
 
 Links = Literal["kept", "text", "missing"]
 """What becomes of symbolic links. "text" is what pip makes of a zip, and Git with core.symlinks=false."""

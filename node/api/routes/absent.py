@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from shoal.machine.installation import manual_page
+
 from ... import errors
 from ...errors import NotFound
 from ..http import Answer, Request, json_response
@@ -9,7 +11,7 @@ from ..router import route
 
 PLUGINS = (
     "plugins cannot be installed on an emulated host: start the plugin's program beside it, "
-    "and tell the host where it listens (docs/reference/cluster/plugins.md)"
+    f"and tell the host where it listens ({manual_page('reference/cluster/plugins.md')})"
 )
 CHECKPOINTS = (
     "This experimental feature is disabled by default. "

@@ -16,6 +16,7 @@ from pathlib import Path
 from shoal.advice.packages import install_command
 from shoal.linux.namespaces import IdMaps
 from shoal.linux.root_advice import as_root
+from shoal.machine.installation import manual_page
 
 IDS = 65_536
 """How many users and groups a container can have."""
@@ -78,7 +79,7 @@ def advice_for_missing_subordinate_ids(remedy: str) -> str:
     if os.geteuid() != 0 and "NoNewPrivs:\t1" in read_system_file(Path("/proc/self/status")):
         return (
             "run Shoal as a user with subordinate ids and without NoNewPrivileges "
-            "(docs/reference/cluster/machines.md)"
+            f"({manual_page('reference/cluster/machines.md')})"
         )
     return remedy
 

@@ -15,6 +15,8 @@ from typing import Any
 
 import grpc
 
+from shoal.machine.installation import manual_page
+
 from ...config import AUTHORITIES, CERTIFICATE, KEY, NodeConfig
 from ...errors import Unavailable
 
@@ -127,7 +129,7 @@ def load_node_credentials(config: NodeConfig, now: float) -> ReloadingTlsCredent
         raise Unavailable(
             f"the others would refuse the certificate {config.certificates / CERTIFICATE}: {rejection}; "
             f'"shoal certs node {config.name}" makes one where the authority is; '
-            "a host that has joined by token joins again (docs/reference/cluster/machines.md)"
+            f"a host that has joined by token joins again ({manual_page('reference/cluster/machines.md')})"
         ) from None
     return credentials
 

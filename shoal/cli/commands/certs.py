@@ -19,6 +19,7 @@ from shoal.cli.output import (
     print_next_step,
     print_table,
 )
+from shoal.machine.installation import manual_page
 
 if TYPE_CHECKING:
     from shoal.cluster.authority import IssuedCertificate
@@ -123,7 +124,7 @@ def etcd(name: str, dns_names: tuple[str, ...], **details: Any) -> None:
         f"etcd --client-cert-auth --trusted-ca-file {place}/ca.pem "
         f"--cert-file {place}/cert.pem --key-file {place}/key.pem "
         f"--auto-compaction-mode revision --auto-compaction-retention {HISTORY_REVISIONS} "
-        "... (see docs/reference/cluster/machines.md)"
+        f"... (see {manual_page('reference/cluster/machines.md')})"
     )
 
 

@@ -8,10 +8,10 @@ from pathlib import Path
 import click
 
 from shoal.advice.suggestions import suggested_command
-from shoal.cli.output import name_option, print_next_step
+from shoal.cli.output import manual_epilog, name_option, print_next_step
 
 
-@click.command()
+@click.command(epilog=manual_epilog("reference/cluster/machines.md"))
 @click.argument("store", nargs=-1, required=True, metavar="HOST:PORT...")
 @click.option(
     "--certificates",
@@ -23,7 +23,6 @@ def command(store: tuple[str, ...], certificates: Path | None, name: str) -> Non
     """Connect to a swarm on other machines. HOST:PORT is the address of its etcd.
 
     Afterwards, the commands work as with a cluster on this machine, also for hosts that join later.
-    docs/reference/cluster/machines.md lists what Shoal refuses.
 
     \b
     shoal connect 10.0.0.1:2379 --certificates certificates/bench --name classroom

@@ -23,6 +23,7 @@ from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import delete, start
 from shoal.cluster.record import Cluster, ClusterError, cluster_directory_path
 from shoal.cluster.stored_data import has_data
+from shoal.machine.installation import manual_page
 
 CLUSTER = "demo"
 OF_TOUR = "tour"
@@ -116,7 +117,8 @@ def _print_next_steps(tour: Tour, *, kept: bool) -> None:
         tour.print_title('To put "shoal" on the PATH of this terminal', export_path_command())
     if shutil.which("docker") is None:
         tour.print_title(
-            "The docker command is not installed. docs/reference/install.md explains how to install it"
+            "The docker command is not installed. This page explains how to install it",
+            manual_page("reference/install.md"),
         )
     if kept:
         tour.print_title(
@@ -130,3 +132,4 @@ def _print_next_steps(tour: Tour, *, kept: bool) -> None:
             "Now start your own hosts, and use any docker command",
             f"$ {suggested_command('up -d', DEFAULT_CLUSTER)}",
         )
+    tour.print_title("The manual has a guide for each use of Shoal", manual_page())

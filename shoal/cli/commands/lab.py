@@ -21,6 +21,7 @@ from shoal.cli.output import CommandGroup, json_option, name_option, print_json,
 from shoal.cli.seeds import parse_seeds_option
 from shoal.cli.terminal import print_progress, set_status_line
 from shoal.course.students import LANGUAGES
+from shoal.machine.installation import manual_page
 
 if TYPE_CHECKING:
     from shoal.course.workplace import StudentLabFolder
@@ -263,11 +264,13 @@ def new(folder: Path, like: str, kind: str | None) -> None:
     verify = suggested_command(f"lab verify {shlex.quote(str(folder))}")
     if any(folder.glob(f"{SOLUTION}/*")):
         click.echo(f"{folder} has a lab that works. Change lab.yaml and text.md.", err=True)
+        page = "guides/bring-your-assignment.md" if kind == "image" else "reference/course/lab-format.md"
+        click.echo(f"The manual explains them: {manual_page(page)}", err=True)
         print_next_step(verify)
         return
     click.echo(
-        f"{folder} has a copy of the lab, but no solution: Shoal's own solutions are only in its repository. "
-        f"Change lab.yaml and text.md, and put your solution into {folder / SOLUTION}.",
+        f"{folder} has a copy of the lab, but no solution: Shoal's own solutions are only in its source "
+        f"archive and its repository. Change lab.yaml and text.md, and put your solution into {folder / SOLUTION}.",
         err=True,
     )
     print_next_step(verify, "when the solution is there")

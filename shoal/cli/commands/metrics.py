@@ -7,18 +7,18 @@ from contextlib import closing
 import click
 
 from shoal.advice.suggestions import suggested_command
-from shoal.cli.output import name_option
+from shoal.cli.output import manual_epilog, name_option
 from shoal.cli.parameter_types import NODE
 from shoal.cluster.hosts.logs import METRICS_USER, metrics_address
 from shoal.cluster.record import Cluster, require_live_cluster
 
 
-@click.command()
+@click.command(epilog=manual_epilog("reference/cluster/observing.md"))
 @click.argument("node", metavar="[HOST]", required=False, type=NODE)
 @click.option("--prometheus", is_flag=True, help="Print a Prometheus configuration that scrapes all hosts.")
 @name_option
 def command(node: str | None, prometheus: bool, name: str) -> None:
-    """Show the metrics of a host in Prometheus format. See docs/reference/cluster/observing.md.
+    """Show the metrics of a host in Prometheus format.
 
     \b
     shoal metrics node-1

@@ -7,15 +7,13 @@ from contextlib import suppress
 
 import click
 
-from shoal.cli.output import CommandGroup, name_option
+from shoal.cli.output import CommandGroup, manual_epilog, name_option
 from shoal.cluster.record import ClusterError, require_live_cluster
 
 
-@click.group(cls=CommandGroup)
+@click.group(cls=CommandGroup, epilog=manual_epilog("reference/cluster/observing.md"))
 def command() -> None:
     """Subscribe to the telemetry of hosts, or publish messages yourself.
-
-    See docs/reference/cluster/observing.md.
 
     \b
     shoal mqtt sub 'shoal/#'

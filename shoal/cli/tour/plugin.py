@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import signal
 import subprocess
 import sys
@@ -12,9 +13,9 @@ from pathlib import Path
 
 from shoal.cli.tour.guide import Tour
 from shoal.cluster.processes import MARKER
+from shoal.machine.installation import installed_path
 
-EXAMPLE = Path(__file__).with_name("example_plugin.py")
-"""A link to deploy/plugins/example.py, so that an installed Shoal has the example too."""
+EXAMPLE = installed_path("deploy/plugins/example.py")
 
 
 def show_network_plugin(tour: Tour) -> None:
@@ -23,7 +24,7 @@ def show_network_plugin(tour: Tour) -> None:
     directory = tour.cluster.directory / "plugins"
     tour.print_title(
         "A Docker plugin builds a network and chooses its addresses",
-        f"$ python3 deploy/plugins/example.py --scope global --directory {directory} &",
+        f"$ python3 {shlex.quote(EXAMPLE)} --scope global --directory {directory} &",
         "node-1 $ docker network create -d example --ipam-driver example --attachable shop",
         "node-1 $ docker run -d --name shopkeeper --network shop nginx",
         "node-2 $ docker run -d --name visitor --network shop alpine sleep 100000",
@@ -73,7 +74,7 @@ def show_network_plugin(tour: Tour) -> None:
 def _run_example_plugin(directory: Path, log: Path, cluster: Path) -> Iterator[None]:
     """Run the example plugin until the end of the block."""
     environment = {**os.environ, MARKER: str(cluster)}
-    command = [sys.executable, str(EXAMPLE), "--scope", "global", "--directory", str(directory)]
+    command = [sys.executable, EXAMPLE, "--scope", "global", "--directory", str(directory)]
     with log.open("ab") as output:
         process = subprocess.Popen(command, stdout=output, stderr=output, env=environment)  # noqa: S603 - our own example
     try:

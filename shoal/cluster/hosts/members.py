@@ -20,6 +20,7 @@ from shoal.cluster.record import BROKER_SOCKET, METRICS_PASSWORD, Cluster, Clust
 from shoal.decoding import prepared
 from shoal.kvstore.store import Store
 from shoal.machine import timeouts
+from shoal.machine.installation import manual_page
 from shoal.node.config import ConfigError, NodeConfig
 from shoal.node.errors import NodeError
 from shoal.node.interfaces import NodeUnreachable
@@ -31,8 +32,7 @@ ANSWER_S, AGAIN_S = 6.0, 1.0
 """How long a host may take to answer, and how long if it did not answer the last time."""
 NO_CERTIFICATES = (
     "{} has no certificates, so its power, its logs and its containers' output cannot be reached. "
-    'The cluster of "docker compose up" in the root of the clone has them; '
-    "see also docs/reference/cluster/machines.md"
+    "To give it certificates, see {}"
 )
 NO_PORT = "{} has no operator port: run this version of Shoal on its machine, and leave operator_port set"
 
@@ -75,7 +75,8 @@ async def update_state(entry: NodeEntry, cluster: Cluster) -> None:
     name = entry.config.name
     timeout_s = AGAIN_S if entry.state == "silent" else ANSWER_S
     if not (cluster.tls and entry.operator_address):
-        entry.no_access = (NO_PORT if cluster.tls else NO_CERTIFICATES).format(name)
+        page = manual_page("reference/cluster/machines.md")
+        entry.no_access = NO_PORT.format(name) if cluster.tls else NO_CERTIFICATES.format(name, page)
     else:
         try:
             async with timeouts.timeout(AGAIN_S if entry.no_access else ANSWER_S):

@@ -15,6 +15,7 @@ from pathlib import Path
 from shoal.course.checks.rules import RULES
 from shoal.course.loading.load import FILE, LabFile
 from shoal.course.submissions import STARTERS
+from shoal.machine.installation import COMPANIONS
 
 SHOAL = Path(__file__).parents[2]
 SETUP = Path(__file__).with_name("autograder_setup.sh")
@@ -61,6 +62,6 @@ def write_autograder(file: LabFile, options: Sequence[str], path: Path) -> None:
         for starter in sorted(STARTERS.glob("*/*.*")):
             archive.write(starter, starter.relative_to(SHOAL.parent))
         for above, folders, names in os.walk(SHOAL, followlinks=True):
-            folders[:] = sorted(set(folders) - {"__pycache__", "labs"})
+            folders[:] = sorted(set(folders) - {"__pycache__", "labs", *COMPANIONS})
             for name in sorted(names):
                 archive.write(Path(above, name), Path(above, name).relative_to(SHOAL.parent))

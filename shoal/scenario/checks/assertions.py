@@ -111,12 +111,12 @@ def _outcomes_of_silent_containers(run: RunObservations, users: Collection[str])
         if _LOG_STREAM.fullmatch(file):
             reason = (
                 f"the Antithesis SDK in {name} wrote nothing to the log, and may be unable to open it: "
-                "give it a file, and print that with `tail -F` (docs/reference/experiments/search.md)"
+                "give it a file, and print that with `tail -F`"
             )
         else:
             reason = (
                 f"{name} writes its assertions to {file}, and its log shows none: "
-                "print that file with `tail -F` (docs/reference/experiments/search.md)"
+                "print that file with `tail -F`"
             )
         yield Claim(ASSERTIONS_HOLD, name).unchecked(reason)
 

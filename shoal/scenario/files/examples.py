@@ -10,9 +10,6 @@ from shoal.advice.borrowed_packages import EXAMPLES
 
 def example_hint(missing: Path) -> str:
     """Return a hint on how to copy Shoal's examples if the missing file is one of them, or else ""."""
-    if missing.parts[:1] != ("examples",):
+    if missing.parts[:1] != ("examples",) or not (EXAMPLES.parent / missing).exists():
         return ""
-    for folder in EXAMPLES:
-        if (folder.parent / missing).is_file():
-            return f". It is one of Shoal's examples. Copy them here: cp -r {shlex.quote(str(folder))} ."
-    return ""
+    return f". It is one of Shoal's examples. Copy them here: cp -r {shlex.quote(str(EXAMPLES))} ."

@@ -20,6 +20,7 @@ from msgspec.structs import replace
 
 from shoal.advice.suggestions import suggested_command
 from shoal.decoding import prepared
+from shoal.machine.installation import manual_page
 from shoal.masking.known import UnknownSecret, known_secrets
 from shoal.node.errors import NodeError
 from shoal.node.model.times import parse_duration
@@ -95,7 +96,7 @@ def read_file(
     if isinstance(value, dict) and has_keys_of_compose_file(value):
         raise ScenarioError(
             f'{path} is a Compose file: name it in a scenario, with "compose: ./{path.name}" '
-            f"(docs/reference/experiments/compose-projects.md), "
+            f"({manual_page('reference/experiments/compose-projects.md')}), "
             f'let "{suggested_command(f"play {path}")}" search its stores, '
             f'or let "{suggested_command(f"try {path}")}" choose the faults for its tests'
         )

@@ -1,1 +1,0 @@
-../../../deploy/plugins/example.py
