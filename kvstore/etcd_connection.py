@@ -57,7 +57,10 @@ REFUSALS = (
 """The status codes with which etcd rejects a request (etcd: api/v3rpc/rpctypes/error.go)."""
 
 NO_SPACE = "database space exceeded"
-MAKE_SPACE = f"compact and defragment it, and disarm its alarm NOSPACE ({manual_page('reference/cluster/machines.md')})"
+MAKE_SPACE = (
+    "compact and defragment it, and disarm its alarm NOSPACE "
+    f"({manual_page('reference/cluster/machines.md')})"
+)
 
 SERVER_NAME = "etcd"
 """The DNS name in every member's certificate. A target with several addresses has no name to verify."""

@@ -270,7 +270,8 @@ def new(folder: Path, like: str, kind: str | None) -> None:
         return
     click.echo(
         f"{folder} has a copy of the lab, but no solution: Shoal's own solutions are only in its source "
-        f"archive and its repository. Change lab.yaml and text.md, and put your solution into {folder / SOLUTION}.",
+        "archive and its repository. "
+        f"Change lab.yaml and text.md, and put your solution into {folder / SOLUTION}.",
         err=True,
     )
     print_next_step(verify, "when the solution is there")
