@@ -1,6 +1,7 @@
 """The verdicts of `make bench` follow from the rounds, and a failure loses only its own rows."""
 
 import itertools
+import multiprocessing
 import os
 import re
 from collections import Counter
@@ -11,6 +12,7 @@ import pytest
 
 from tests.checks.markdown import sections
 from tests.checks.test_tidy import ROOT, errors_in_text
+from tests.support.waiting import TIMEOUT_S
 from tests.tools.bench import __main__ as bench
 from tests.tools.bench import page, rounds
 from tests.tools.bench.figures import ROUNDS_MAX, ROUNDS_MIN, Benchmark, Measured, Row, median_interval
@@ -45,7 +47,8 @@ def test_a_row_is_ok_only_if_its_whole_interval_meets_the_target(checkout, relea
         ([6], 300, ROUNDS_MIN, "MISSED"),
         ([6] + [4] * 20, 300, 10, "ok"),
         ([4, 6], 300, ROUNDS_MAX, "unclear"),
-        ([4], 0, 1, "unclear"),
+        ([4], 0, ROUNDS_MIN, "ok"),
+        ([4, 6], 0, ROUNDS_MIN, "unclear"),
     ],
 )
 def test_rounds_go_on_until_the_rows_are_decided_or_a_limit_is_reached(times, budget_s, played, verdict):
@@ -95,10 +98,32 @@ def test_a_benchmark_that_crashes_is_not_measured():
     assert HALF.error(rounds.measure(crashing, 3)) == "its process exits with 7"
 
 
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
+def test_ways_that_share_a_core_run_at_the_same_time_and_fail_alone():
+    both_run = multiprocessing.get_context("fork").Barrier(2)
+
+    def meet():
+        both_run.wait(TIMEOUT_S)
+        (core,) = os.sched_getaffinity(0)
+        return core + 1
+
+    ways = {"checkout": meet, "release": meet, "broken": lambda: 1 / 0, "crashing": lambda: os._exit(7)}
+    measured = rounds.in_turns(replace(HALVING, shares_core=True), ways, 3)
+    assert HALF.ratios(measured) == [1, 1, 1]
+    assert measured.errors == {"broken": "division by zero", "crashing": "its process exits with 7"}
+
+
+def test_a_cost_without_a_baseline_takes_one_round():
+    cost = Row("time", "s", baseline="")
+    measured = rounds.in_turns(Benchmark("cost", nullcontext, (cost,)), {"checkout": lambda: 5}, None)
+    assert cost.cells(measured) == ("time", "", "", "1", "", "", "5 s", "")
+
+
 def test_a_run_without_figures_writes_the_same_headings_and_no_path(tmp_path):
     failed = Measured(errors={"": "cannot read '/tmp/a/b.log' [x](y)"})
     results = {benchmark.name: failed for section in SECTIONS for benchmark in section.benchmarks}
-    text = page.page(SECTIONS, results, page.machine() | {"minutes": "1", "commits": "a"})
+    text = page.page(SECTIONS, results, page.machine() | {"commits": "a"})
     (tmp_path / "page.md").write_text(text)
     assert list(sections(tmp_path / "page.md")) == list(sections(ROOT / "docs/reference/benchmarks.md"))
     assert list(errors_in_text("page.md", text)) == []
@@ -120,9 +145,10 @@ def test_a_resumed_run_measures_only_what_is_missing_and_names_each_commit(tmp_p
     monkeypatch.setattr(bench, "DOCUMENT", tmp_path / "page.md")
     run("first", Measured({"checkout": [123], "release": [456]}), "grading")
     run("broken", Measured(errors={"": "no docker"}), "--resume", "up")
-    assert set(run("last", Measured(), "--resume", "--docs")) == set(bench.BENCHMARKS) - {"grading"}
-    assert "the source of first and last for" in bench.DOCUMENT.read_text()
-    assert "| 123 s | 456 s |" in bench.DOCUMENT.read_text()
+    assert set(run("last", Measured(), "--resume", "--docs")) == set(bench.DEFAULT) - {"grading"}
+    assert "the source of first and last." in bench.DOCUMENT.read_text()
+    assert "| 123 CPU s | `grading` |" in bench.DOCUMENT.read_text()
+    assert "456" not in bench.DOCUMENT.read_text(), "the manual does not compare with the release"
 
 
 def test_the_links_of_the_generated_page_lead_somewhere():

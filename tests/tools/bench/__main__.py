@@ -23,7 +23,10 @@ from tests.tools.bench.sections import SECTIONS
 RESULTS = versions.CHECKOUT.root / "bench-results/latest.json"
 DOCUMENT = versions.CHECKOUT.root / "docs/reference/benchmarks.md"
 BENCHMARKS = {benchmark.name: benchmark for section in SECTIONS for benchmark in section.benchmarks}
+DEFAULT = [name for name, benchmark in BENCHMARKS.items() if benchmark.is_default]
+LONG = tuple(name for name in BENCHMARKS if name not in DEFAULT)
 ALIASES = {
+    "long": LONG,
     "cluster": ("up",),
     "datapath": ("frames",),
     "direct": ("overhead", "tcp"),
@@ -37,12 +40,12 @@ ALIASES = {
     "try": ("try-repaired",),
     "workload": ("redis-workload", "psql-workload"),
 }
-"""The names of earlier releases, and the benchmarks that have their rows."""
+"""Names of several benchmarks, and names of earlier releases, with the benchmarks that have their rows."""
 STYLES = {MISSED: "red", NOT_MEASURED: "red", UNCLEAR: "yellow"}
 
 
 class Progress(msgspec.Struct):
-    """What a run has measured so far. It is saved after each benchmark, since a whole run takes hours."""
+    """What a run has measured so far. It is saved after each benchmark, since a whole run is long."""
 
     machine: dict[str, str]
     results: dict[str, Measured] = {}
@@ -51,15 +54,12 @@ class Progress(msgspec.Struct):
     commits: dict[str, str] = {}
 
     def missing(self) -> list[str]:
-        """Return the benchmarks that have not run, or have had an error."""
-        return [name for name in BENCHMARKS if name not in self.commits or self.results[name].errors]
+        """Return the default benchmarks that have not run, or have had an error."""
+        return [name for name in DEFAULT if name not in self.commits or self.results[name].errors]
 
     def facts(self) -> dict[str, str]:
         """Return what the page says about the run."""
-        return self.machine | {
-            "minutes": f"{sum(self.took_s.values()) / 60:.0f}",
-            "commits": " and ".join(dict.fromkeys(self.commits.values())),
-        }
+        return self.machine | {"commits": " and ".join(dict.fromkeys(self.commits.values()))}
 
 
 @cache
@@ -96,7 +96,7 @@ def arguments() -> argparse.Namespace:
     """Parse and check the command line."""
     parser = argparse.ArgumentParser(prog="python -m tests.tools.bench", description="Run the benchmarks.")
     parser.add_argument("only", nargs="*", metavar="NAME", help=f"of {', '.join(BENCHMARKS)}")
-    parser.add_argument("--docs", action="store_true", help="run all, and write docs/reference/benchmarks.md")
+    parser.add_argument("--docs", action="store_true", help="also write docs/reference/benchmarks.md")
     parser.add_argument("--rounds", type=int, help="exactly this many rounds, however long they take")
     parser.add_argument("--brief", action="store_const", const=1, dest="rounds", help="one round")
     parser.add_argument("--resume", action="store_true", help="keep the results of the last run, and go on")
@@ -134,6 +134,8 @@ def main() -> int:
         RESULTS.write_bytes(msgspec.json.format(msgspec.json.encode(progress)))
     verdicts = [row.verdict(results[name]) for name in results for row in BENCHMARKS[name].rows]
     console.print(f"{sum(progress.took_s.values()):4.0f} s: {page.summary(verdicts)}")
+    if not chosen.only:
+        console.print(f"Left out, because they take hours: {', '.join(LONG)}. Run them with ONLY=long.")
     if chosen.docs:
         DOCUMENT.write_text(page.page(SECTIONS, results, progress.facts()))
     return int(MISSED in verdicts or NOT_MEASURED in verdicts)

@@ -79,22 +79,18 @@ def empty_branches() -> Iterator[Ways]:
 
 @contextmanager
 def own_costs() -> Iterator[Ways]:
-    """What Shoal's own cluster costs in the guest."""
+    """What Shoal's own cluster costs in the guest, with containers that only sleep.
+
+    The figures come from the CPU time that 120 further seconds, or ten kills, add to a branch.
+    """
     yield both_in_guest("script_guest_costs.py")
 
 
 SECTION = Section(
     "Searches in the guest kernel",
     """
-In the first three rows, three etcd members serve long-lived clients for 9 s, under a random schedule of
-partitions. A branch is a run that starts from a [snapshot](experiments/guest-kernel.md#snapshots). An empty
-branch only reads a scenario and ends, and is compared with a run from boot.
-
-The next three rows have containers that only sleep. They come from the CPU time that 120 further seconds, or
-ten kills, add to a branch.
-
-In the last row, the common recipe searches LevelDB for one CPU minute, including the boots. Two crash points
-are distinct if they differ in the kind of call, in the file pattern, or in being before or after the call.
+A branch is a run that starts from a [snapshot](experiments/guest-kernel.md#snapshots), here of three etcd
+members. An empty branch only reads a scenario and ends. The baseline is a whole run from boot.
 """,
     (
         Benchmark(
@@ -102,35 +98,37 @@ are distinct if they differ in the kind of call, in the file pattern, or in bein
             schedules,
             (
                 Row(
-                    "schedules in a CPU minute, as branches",
-                    "runs",
+                    "guest kernel: random partitions of three etcd members for 9 s, from a snapshot",
+                    "a CPU minute",
                     "checkout.branch",
                     "release.branch",
                     least=RATE_MIN,
                 ),
                 Row(
                     "the same, with a boot and a snapshot for 20 seeds",
-                    "runs",
+                    "a CPU minute",
                     "checkout.search",
                     "release.search",
                     least=RATE_MIN,
                 ),
             ),
-            budget_s=600,
+            shares_core=True,
         ),
-        Benchmark("empty-branch", empty_branches, (Row("an empty branch", "s", "empty", "boot", most=0.02),)),
+        Benchmark(
+            "empty-branch", empty_branches, (Row("an empty branch", "CPU s", "empty", "boot", most=0.02),)
+        ),
         Benchmark(
             "guest-idle",
             own_costs,
             tuple(
-                Row(what, "ms", f"checkout.{key}", f"release.{key}", most=COST_MAX)
+                Row(what, "CPU ms", f"checkout.{key}", f"release.{key}", most=COST_MAX)
                 for what, key in (
-                    ("an idle virtual second of one host", "idle"),
+                    ("guest kernel: an idle virtual second of one host", "idle"),
                     ("the same for three hosts during a partition", "partition"),
-                    ("a container's power failure and start", "power"),
+                    ("guest kernel: a container's power failure and start", "power"),
                 )
             ),
-            budget_s=600,
+            shares_core=True,
         ),
         CRASH_POINTS,
     ),

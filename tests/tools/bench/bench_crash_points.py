@@ -1,4 +1,8 @@
-"""How many distinct crash points of LevelDB the common recipe hits in a CPU minute."""
+"""How many distinct crash points of LevelDB the common recipe hits in a CPU minute.
+
+Two crash points are distinct if they differ in the kind of call, in the file pattern, or in being before or
+after the call.
+"""
 
 from __future__ import annotations
 
@@ -24,5 +28,5 @@ def searches() -> Iterator[Ways]:
         yield both_in_guest("script_crash_points.py", file)
 
 
-ROW = Row("distinct crash points of LevelDB in a CPU minute", "points", least=RATE_MIN)
-CRASH_POINTS = Benchmark("crash-points", searches, (ROW,), budget_s=900, timeout_s=1800)
+ROW = Row("guest kernel: distinct crash points of LevelDB, with the boots", "a CPU minute", least=RATE_MIN)
+CRASH_POINTS = Benchmark("crash-points", searches, (ROW,), timeout_s=1800, shares_core=True)

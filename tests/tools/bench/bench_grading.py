@@ -46,11 +46,12 @@ independently, so the work grows with students and seeds, and spreads over all c
             grading,
             (
                 Row(
-                    f"{STUDENTS} submissions of a program lab (broadcast), with `--seeds {SEEDS}`",
-                    "s",
+                    f"`shoal grade --seeds {SEEDS}`: {STUDENTS} submissions of a program lab (broadcast)",
+                    "CPU s",
                     most=COST_MAX,
                 ),
             ),
+            shares_core=True,
         ),
     ),
 )

@@ -72,7 +72,11 @@ def compose() -> Iterator[Ways]:
 
 @contextmanager
 def machines() -> Iterator[Ways]:
-    """Two machines with the checkout, beside two with the release."""
+    """Two machines with the checkout, beside two with the release.
+
+    The machines are network namespaces on a bridge, so nothing splits datagrams that were sent together. The
+    CPU time of a request includes Redis and its client.
+    """
     _require_root()
     with ExitStack() as stack:
         checkout, release = (
@@ -90,20 +94,18 @@ def machines() -> Iterator[Ways]:
 
 
 SECTION = Section(
-    "Compose and several machines",
+    "Shoal in Docker",
     """
-iperf3 and redis-benchmark (SET, 50 clients) run between containers on two hosts. The Compose cluster runs on
-a real Docker engine, and is compared with `shoal up`. The two machines are network namespaces on a bridge,
-which share the cores, and are compared with the release. No network card limits them, or splits the datagrams
-that were sent together. The CPU time of a request includes Redis and its client.
+iperf3 and redis-benchmark (SET, 50 clients) run between containers on two hosts of the
+[Compose cluster](cluster/run-in-docker.md), on a real Docker engine. The baseline is `shoal up`.
 """,
     (
         Benchmark(
             "compose",
             compose,
             (
-                Row("Compose: bulk TCP", "Mbit/s", "compose-tcp", "up-tcp", least=0.8),
-                Row("Compose: requests", "a second", "compose-redis", "up-redis", least=0.85),
+                Row("bulk TCP", "Mbit/s", "compose-tcp", "up-tcp", least=0.8),
+                Row("requests", "a second", "compose-redis", "up-redis", least=0.85),
             ),
             timeout_s=1800,
         ),
@@ -111,9 +113,20 @@ that were sent together. The CPU time of a request includes Redis and its client
             "machines",
             machines,
             (
-                Row("two machines: bulk TCP", "Mbit/s", "checkout-tcp", "release-tcp", least=RATE_MIN),
                 Row(
-                    "two machines: CPU time of a request", "us", "checkout-cpu", "release-cpu", most=COST_MAX
+                    "bulk TCP between two machines, which share the cores and have no network card",
+                    "Mbit/s",
+                    "checkout-tcp",
+                    "release-tcp",
+                    least=RATE_MIN,
+                ),
+                Row(
+                    "two machines: CPU time of a request",
+                    "us",
+                    "checkout-cpu",
+                    "release-cpu",
+                    most=COST_MAX,
+                    is_on_page=False,
                 ),
             ),
         ),

@@ -25,6 +25,11 @@ ROUND_TRIP_WITH_JITTER_MS = 200
 SEGMENT_BYTES = 1398
 """The payload of TCP with timestamps in an overlay, whose packets have 1,500 bytes on the link."""
 WARM_UP_S, TRANSFER_S = 2, 4
+ON_PAGE = (
+    *((way, "table") for way in ("ms2", "ms300", "jitter", "1x1", "1x8", "500x1", "500x8")),
+    *((way, "tbf") for way in ("1x1", "500x8")),
+)
+"""The ways and baselines at both ends of each range. The rows between them would tell a reader no more."""
 
 
 @contextmanager
@@ -116,7 +121,8 @@ def rates() -> Iterator[Ways]:
 
 
 def _within(what: str, unit: str, way: str, tolerance: float, baseline: str = "table") -> Row:
-    return Row(what, unit, f"{way}.measured", f"{way}.{baseline}", least=1 - tolerance, most=1 + tolerance)
+    is_on_page = (way, baseline) in ON_PAGE
+    return Row(what, unit, f"{way}.measured", f"{way}.{baseline}", 1 - tolerance, 1 + tolerance, is_on_page)
 
 
 _PING_ROWS = tuple(
@@ -143,12 +149,13 @@ VXLAN. Under jitter, 100 clients of redis-benchmark cross a link of {ROUND_TRIP_
 with a jitter of {JITTER_MS} ms in each direction. iperf3 sends with Reno over links
 of {ROUND_TRIP_WITH_RATE_MS} ms, and the rate is that of {TRANSFER_S} s after the first {WARM_UP_S} s.
 `tbf` is the kernel's own limit on a veth pair, which has no delay, and runs at the same time.
+The table shows both ends of the measured ranges.
 """,
     (
         Benchmark("link-delay", round_trips, _PING_ROWS),
         Benchmark(
             "link-jitter", jitter, (_within("the mean of requests under jitter", "ms", "jitter", 0.03),)
         ),
-        Benchmark("link-rate", rates, _RATE_ROWS, budget_s=900),
+        Benchmark("link-rate", rates, _RATE_ROWS),
     ),
 )

@@ -187,7 +187,14 @@ kernel's VXLAN, or by vde_plug, a switch in C that sends each frame as a datagra
     ),
 )
 _UNOBSERVED = tuple(
-    Row(f"{what}, against the release", unit, f"checkout-{way}", f"release-{way}", least=RATE_MIN)
+    Row(
+        f"{what}, against the release",
+        unit,
+        f"checkout-{way}",
+        f"release-{way}",
+        least=RATE_MIN,
+        is_on_page=False,
+    )
     for what, unit, way in (
         ("TCP on the fast path", "Mbit/s", "tcp"),
         ("TCP through the routing mesh", "Mbit/s", "mesh-tcp"),

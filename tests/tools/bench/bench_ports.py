@@ -116,7 +116,7 @@ runs on another host than the port, and "new connections" means eight clients th
 From another host, the baseline is the fast path between two containers.
 """,
     (
-        Benchmark("shell-ports", from_shell, _rows("your shell", "pasta", _FROM_SHELL)),
+        Benchmark("shell-ports", from_shell, _rows("your shell", "pasta", _FROM_SHELL), budget_s=200),
         Benchmark(
             "ports", from_host, _rows("another host", "direct", {"upload": (0.7, 0.6), "fifty": (0.7, 0.6)})
         ),

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
 
@@ -35,54 +35,57 @@ def hosts() -> Iterator[Ways]:
             yield ways
 
 
+def _command(name: str, ways: Callable[[], AbstractContextManager[Ways]], what: str) -> Benchmark:
+    return Benchmark(name, ways, (Row(what, "CPU s", most=COST_MAX),), shares_core=True)
+
+
 def _steady(what: str, key: str) -> Row:
-    return Row(what, "ms", f"checkout.{key}", f"release.{key}", most=COST_MAX)
+    return Row(what, "CPU ms", f"checkout.{key}", f"release.{key}", most=COST_MAX)
 
 
 SECTION = Section(
     "Simulations",
     """
 The rows in seconds give the CPU time of a whole command. The rows in milliseconds leave out the start of the
-hosts, and so are the better guide to a long search. Most of the time goes to the interpreter, so an
-optimised Python, such as Debian's, is faster.
+hosts, and so are the better guide to a long search.
 """,
     (
-        Benchmark(
+        _command(
             "scenarios",
             partial(command, "sim", EXAMPLES / "partition.yaml", "--seeds", "16"),
-            (Row("a scenario: 16 seeds of `examples/partition.yaml`", "s", most=COST_MAX),),
+            "simulator: 16 seeds of `examples/partition.yaml`",
         ),
-        Benchmark(
+        _command(
             "programs",
             partial(command, "sim", EXAMPLES / "own-program/partition.yaml", "--seeds", "4"),
-            (Row("Python programs: 4 seeds of `examples/own-program/partition.yaml`", "s", most=COST_MAX),),
+            "simulator: 4 seeds of the Python programs in `examples/own-program/partition.yaml`",
         ),
-        Benchmark(
+        _command(
             "maelstrom",
             partial(command, *MAELSTROM),
-            (
-                Row(
-                    "Maelstrom: 4 seeds of broadcast under partitions, five nodes in Python",
-                    "s",
-                    most=COST_MAX,
-                ),
-            ),
+            "Maelstrom: 4 seeds of broadcast under partitions, five nodes in Python",
         ),
-        Benchmark("hosts", hosts, (Row("the start of 1,000 simulated hosts", "s", most=COST_MAX),)),
+        _command("hosts", hosts, "simulator: the start of 1,000 hosts"),
         Benchmark(
             "update",
             lambda: nullcontext(both(lambda version: version.script("script_update.py"))),
-            (Row("a virtual second: a rolling update of 1,000 tasks on 50 hosts", "ms", most=COST_MAX),),
+            (
+                Row(
+                    "a virtual second of a rolling update of 1,000 tasks on 50 hosts", "CPU ms", most=COST_MAX
+                ),
+            ),
+            shares_core=True,
         ),
         Benchmark(
             "virtual-time",
             lambda: nullcontext(both(lambda version: version.script("script_virtual_time.py"))),
             (
-                _steady("a virtual second: three programs, ten heartbeats of their leader", "election"),
-                _steady("a virtual second: three programs, 30 HTTP requests (aiohttp)", "http"),
-                _steady("a virtual second: three stub programs, one ping each", "pings"),
-                _steady("the start of a Python program, beyond that of a stub program", "start"),
+                _steady("a virtual second of three Python programs with ten heartbeats", "election"),
+                _steady("a virtual second of three Python programs with 30 HTTP requests", "http"),
+                _steady("a virtual second of three stub programs with one ping each", "pings"),
+                _steady("the start of a simulated Python program, beyond that of a stub program", "start"),
             ),
+            shares_core=True,
         ),
     ),
 )

@@ -140,7 +140,10 @@ async def _connect_all(swarm: Cluster) -> None:
 
 
 def endpoints(version: Version) -> Figures:
-    """Connect every container to every network, in a fresh cluster."""
+    """Connect every container to every network, in a fresh cluster.
+
+    The requests are those of `docker network connect`. The CPU time is that of the agents and of etcd.
+    """
     count = HOSTS * CONTAINERS * NETWORKS
     with cluster("--hosts", str(HOSTS), "--etcd-members", "3", version=version) as swarm:
         engines = _prepare(swarm)
@@ -156,11 +159,9 @@ def endpoints(version: Version) -> Figures:
 
 
 SECTION = Section(
-    "Hosts, containers and endpoints",
+    "Hosts and containers",
     """
-These benchmarks run on live clusters. The endpoint benchmark sends the same API requests as
-`docker network connect`, eight at a time on each of four hosts. It counts the CPU time of the agents and of
-their three-member etcd cluster.
+These benchmarks run on live clusters.
 """,
     (
         Benchmark(
@@ -174,9 +175,7 @@ their three-member etcd cluster.
                     "release.time",
                     most=COST_MAX,
                 ),
-                Row(
-                    "their memory, with etcd (PSS)", "MiB", "checkout.memory", "release.memory", most=COST_MAX
-                ),
+                Row("their memory, with etcd", "MiB", "checkout.memory", "release.memory", most=COST_MAX),
             ),
         ),
         Benchmark(
@@ -209,8 +208,21 @@ their three-member etcd cluster.
             "endpoints",
             lambda: nullcontext(both(endpoints)),
             (
-                Row("CPU time for 1,000 endpoints", "s", "checkout.cpu", "release.cpu", most=COST_MAX),
-                Row("new endpoints", "a second", "checkout.rate", "release.rate", least=RATE_MIN),
+                Row(
+                    "CPU time for 1,000 endpoints",
+                    "s",
+                    "checkout.cpu",
+                    "release.cpu",
+                    most=COST_MAX,
+                    is_on_page=False,
+                ),
+                Row(
+                    "`docker network connect`, eight at a time on each of four hosts",
+                    "a second",
+                    "checkout.rate",
+                    "release.rate",
+                    least=RATE_MIN,
+                ),
             ),
         ),
     ),

@@ -53,23 +53,45 @@ port through VXLAN.
             "switchboard",
             live,
             (
-                Row("CPU time for a small request", "us", "checkout.cpu", "release.cpu", most=COST_MAX),
-                Row("small requests", "a second", "checkout.rate", "release.rate", least=RATE_MIN),
+                Row(
+                    "CPU time for a small request",
+                    "us",
+                    "checkout.cpu",
+                    "release.cpu",
+                    most=COST_MAX,
+                    is_on_page=False,
+                ),
+                Row(
+                    "requests of redis-benchmark while all frames take the switchboard",
+                    "a second",
+                    "checkout.rate",
+                    "release.rate",
+                    least=RATE_MIN,
+                ),
             ),
         ),
         Benchmark(
             "frames",
             lambda: nullcontext(both(lambda version: version.script("script_frames.py"))),
             (
-                Row("frames of 98 bytes", "a CPU second", "checkout.98", "release.98", least=RATE_MIN),
+                Row(
+                    "frames of 98 bytes",
+                    "a CPU second",
+                    "checkout.98",
+                    "release.98",
+                    least=RATE_MIN,
+                    is_on_page=False,
+                ),
                 Row(
                     "frames of 1,464 bytes",
                     "a CPU second",
                     "checkout.1464",
                     "release.1464",
                     least=RATE_MIN,
+                    is_on_page=False,
                 ),
             ),
+            shares_core=True,
         ),
     ),
 )

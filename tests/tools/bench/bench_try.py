@@ -101,6 +101,12 @@ def with_redis(project: Project) -> Iterator[Ways]:
 
 
 @contextmanager
+def shop() -> Iterator[Ways]:
+    require("redis-server")
+    yield {"checkout": partial(measure, BUGGY, CHECKOUT)}
+
+
+@contextmanager
 def with_postgres() -> Iterator[Ways]:
     assert any(Path("/usr/lib/postgresql").glob("*/bin/postgres")), "install Debian's postgresql"
     project = Project(
@@ -121,7 +127,7 @@ def _memory(name: str) -> Row:
 
 
 def _benchmark(name: str, ways: Callable[[], AbstractContextManager[Ways]], *rows: Row) -> Benchmark:
-    return Benchmark(name, ways, rows, budget_s=0, timeout_s=TIMEOUT_S)
+    return Benchmark(name, ways, rows, timeout_s=TIMEOUT_S, is_default=False)
 
 
 SECTION = Section(
@@ -129,11 +135,21 @@ SECTION = Section(
     """
 [`shoal try`](experiments/try.md) runs on `examples/buggy-shop`, with its four bugs and after their repair.
 It also runs on two projects that pass: a web service with pooled connections to PostgreSQL, and ten services
-with 17 links, whose tests take 2 s. A run takes minutes, so there
-is only one round. Memory is the sum of the PSS of all processes that the command has started, including the
+with 17 links, whose tests take 2 s. Memory is the sum of the PSS of all processes that the command has
+started, including the
 containers and the tests. It is sampled every 3 s.
 """,
     (
+        Benchmark(
+            "try-shop",
+            shop,
+            (
+                Row("`shoal try` on `examples/buggy-shop`, in one run", "s", "checkout.whole", baseline=""),
+                Row("its first error", "s", "checkout.first", baseline=""),
+                Row("its peak memory", "GiB", "checkout.memory", baseline=""),
+            ),
+            timeout_s=TIMEOUT_S,
+        ),
         _benchmark(
             "try-buggy",
             partial(with_redis, BUGGY),

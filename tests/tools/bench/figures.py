@@ -46,7 +46,10 @@ class Measured:
 
 @dataclass(frozen=True)
 class Row:
-    """The ratio of the figure ``value`` to ``baseline``, with ``least``, ``most`` or both as its target."""
+    """The ratio of the figure ``value`` to ``baseline``, with ``least``, ``most`` or both as its target.
+
+    A row whose baseline is the release guards against regression. Without a baseline, it only has a value.
+    """
 
     what: str
     unit: str
@@ -54,6 +57,17 @@ class Row:
     baseline: str = "release"
     least: float = -math.inf
     most: float = math.inf
+    is_on_page: bool = True
+    """Whether the manual has the row. Of a guard it shows only the value, as a cost."""
+
+    @property
+    def is_guard(self) -> bool:
+        return self.baseline.startswith("release")
+
+    @property
+    def is_comparison(self) -> bool:
+        """Whether the baseline is a peer or a physical limit."""
+        return bool(self.baseline) and not self.is_guard
 
     @property
     def target(self) -> str:
@@ -68,7 +82,7 @@ class Row:
         for way in self.value.partition(".")[0], self.baseline.partition(".")[0], "":
             if way in measured.errors:
                 return measured.errors[way]
-        for name in self.value, self.baseline:
+        for name in filter(None, (self.value, self.baseline)):
             figures = measured.figures.get(name)
             if not figures or not all(0 < figure < math.inf for figure in figures):
                 return f"{name} has no positive figure in some round"
@@ -95,6 +109,10 @@ class Row:
         """Return the texts of COLUMNS."""
         if self.error(measured):
             return self.what, "", "", "", self.target, NOT_MEASURED, "", ""
+        if not self.baseline:
+            figures = measured.figures[self.value]
+            value = f"{number(statistics.median(figures))} {self.unit}"
+            return self.what, "", "", str(len(figures)), "", "", value, ""
         ratios = self.ratios(measured)
         interval = " to ".join(map(number, median_interval(ratios))) if len(ratios) > 1 else ""
         medians = (statistics.median(measured.figures[name]) for name in (self.value, self.baseline))
@@ -112,14 +130,23 @@ class Benchmark:
     name: str
     ways: Callable[[], AbstractContextManager[Ways]]
     rows: tuple[Row, ...]
-    budget_s: int = 300
-    """No round begins later than this after the first, even if a row is still unclear."""
+    budget_s: int = 120
+    """After ROUNDS_MIN rounds, no round begins later than this after the first, even if a row is unclear."""
     timeout_s: int = 900
     """The time that the set-up and one round may take."""
+    shares_core: bool = False
+    """Whether the ways run at the same time on one core (rounds.py). They must measure only CPU time."""
+    is_default: bool = True
+    """If false, its rounds take so long that it runs only when it is named."""
 
     @property
     def needs_release(self) -> bool:
-        return any(row.baseline.startswith("release") for row in self.rows)
+        return any(row.is_guard for row in self.rows)
+
+    @property
+    def rounds_min(self) -> int:
+        """The fewest rounds that can decide its rows. Without a target, there is nothing to decide."""
+        return ROUNDS_MIN if any(row.target for row in self.rows) else 1
 
     def is_decided(self, measured: Measured) -> bool:
         """Return whether no row is unclear."""
@@ -128,7 +155,7 @@ class Benchmark:
 
 @dataclass(frozen=True)
 class Section:
-    """A heading of the page, the method of its rows, and their benchmarks."""
+    """Benchmarks with a common method. The page has the title and the method if a row is a comparison."""
 
     title: str
     method: str

@@ -1,4 +1,7 @@
-"""Makes docs/reference/benchmarks.md from one run. Its headings and rows do not depend on the figures."""
+"""Makes docs/reference/benchmarks.md from one run. Its headings and rows do not depend on the figures.
+
+The page has no comparison with an earlier release: those guard against regression, and tell a user nothing.
+"""
 
 from __future__ import annotations
 
@@ -9,10 +12,10 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import NamedTuple
 
 from tests.tools.bench.figures import (
     COLUMNS,
-    COST_MAX,
     MISSED,
     NOT_MEASURED,
     OK,
@@ -21,9 +24,9 @@ from tests.tools.bench.figures import (
     TAIL,
     UNCLEAR,
     Measured,
+    Row,
     Section,
 )
-from tests.tools.bench.versions import RELEASE_VERSION
 
 HEAD = f"""\
 # Benchmarks
@@ -33,26 +36,36 @@ On another machine, the values may be anywhere from half to twice as large.
 
 ## Method
 
-[`make bench`](../../tests/tools/bench/README.md) wrote this page. It began on {{date}} at a load
-average of {{load}}, and measured the source of {{commits}} for {{minutes}} minutes. {{summary}}
+In a clone, `make bench` measures all rows, and `make bench ONLY=NAME` runs one of the benchmarks that each
+section names. The run for this page began on {{date}} at a load average of {{load}}, and measured the
+source of {{commits}}.
 
-Absolute times depend on the machine and its load. Each row therefore gives the ratio of Shoal's value to a
-baseline. Unless its row or section names another, that is the release {RELEASE_VERSION}. To guard against
-regression, the same work may cost at most {COST_MAX} times as much as in that release. CPU time is the user
-and system time of a command and of all processes that it starts.
+Absolute values depend on the machine, so a row gives the ratio of Shoal to a baseline: another tool, a
+physical limit, or Shoal without the feature. Each round measures both sides. A row shows the median of each
+side, and the median of the rounds' ratios with its {100 - 200 * TAIL:.1f} % confidence interval. A
+benchmark has {ROUNDS_MIN} to {ROUNDS_MAX} rounds.
 
-Each round measures both sides. A row shows the median of the rounds' ratios, a confidence interval of that
-median ({100 - 200 * TAIL:.1f} %), and the median of each side. By default, a benchmark gets more rounds
-until its rows are decided, its time is spent, or it has had {ROUNDS_MAX}. With fewer than {ROUNDS_MIN}
-rounds, the interval is only the range of the ratios.
-
-| verdict | meaning |
-|---|---|
-| {OK} | The whole interval meets the target, after at least {ROUNDS_MIN} rounds. |
-| {MISSED} | No part of the interval meets the target. |
-| {UNCLEAR} | The target lies within the interval, or there were too few rounds. |
-| {NOT_MEASURED} | A program is missing or has failed. The reason stands below the table. |
+The verdict is `{OK}` if the whole interval meets our target, `{MISSED}` if no part of it does, and
+`{UNCLEAR}` otherwise. {{summary}}
 """
+COSTS = """\
+## What a run costs
+
+These rows have no peer, and help you to plan a search or a class. CPU time is the user and system time of a
+command and of all its processes, and spreads over your cores. Most of it goes to the interpreter, so an
+optimised Python, such as Debian's, is faster. Memory is the proportional set size (PSS) of all processes,
+including containers and tests.
+
+| | cost | benchmark |
+|---|--:|---|"""
+
+
+class ShownRow(NamedTuple):
+    """A row of the page, with the name and the figures of its benchmark."""
+
+    name: str
+    row: Row
+    measured: Measured
 
 
 def machine() -> dict[str, str]:
@@ -78,26 +91,50 @@ def _line(cells: Iterable[str]) -> str:
     return f"| {' | '.join(cells)} |"
 
 
-def _section(section: Section, results: dict[str, Measured]) -> Iterator[str]:
-    names = " ".join(benchmark.name for benchmark in section.benchmarks)
-    yield from (f"## {section.title}", "", section.method.strip(), "", f'`make bench ONLY="{names}"`', "")
-    yield from (_line(COLUMNS), "|---|--:|--:|--:|---|---|--:|--:|")
+def _reasons(rows: Sequence[ShownRow]) -> Iterator[str]:
+    """Yield a paragraph for each reason why rows were not measured."""
     reasons = {}
-    for benchmark in section.benchmarks:
-        for row in benchmark.rows:
-            yield _line(row.cells(results[benchmark.name]))
-            if error := row.error(results[benchmark.name]):
-                # A page names no path of one machine, and an error's text is not Markdown.
-                plain = re.sub(r"[`\[\]<>|]", "", re.sub(r"[^\s'\"]*/", "", error))
-                reasons[f"Not measured in `{benchmark.name}`: {plain[:200]}"] = None
+    for name, row, measured in rows:
+        if error := row.error(measured):
+            # A page names no path of one machine, and an error's text is not Markdown.
+            plain = re.sub(r"[`\[\]<>|]", "", re.sub(r"[^\s'\"]*/", "", error))
+            reasons[f"Not measured in `{name}`: {plain[:200]}"] = None
     for text in reasons:
         yield from ("", text)
     yield ""
 
 
+def _comparisons(section: Section, rows: Sequence[ShownRow]) -> Iterator[str]:
+    names = ", ".join(dict.fromkeys(f"`{name}`" for name, _, _ in rows))
+    yield from (f"## {section.title}", "", f"{section.method.strip()}\nBenchmarks: {names}.", "")
+    yield from ("| | Shoal | baseline | ratio | target |", "|---|--:|--:|--:|---|")
+    for _, row, measured in rows:
+        what, ratio, interval, _, target, verdict, value, baseline = row.cells(measured)
+        ratio += f" ({interval})" if interval else ""
+        yield _line((what, value, baseline, ratio, ": ".join(filter(None, (target, verdict)))))
+    yield from _reasons(rows)
+
+
+def _costs(rows: Sequence[ShownRow]) -> Iterator[str]:
+    yield COSTS
+    for name, row, measured in rows:
+        value = row.cells(measured)[COLUMNS.index("value")]
+        yield _line((row.what, value or NOT_MEASURED, f"`{name}`"))
+    yield from _reasons(rows)
+
+
 def page(sections: Sequence[Section], results: dict[str, Measured], facts: dict[str, str]) -> str:
-    """Return the page. ``facts`` are those of machine(), and the run's minutes and commits."""
-    benchmarks = [benchmark for section in sections for benchmark in section.benchmarks]
-    verdicts = (row.verdict(results[benchmark.name]) for benchmark in benchmarks for row in benchmark.rows)
-    lines = (line for section in sections for line in _section(section, results))
-    return "\n".join([HEAD.format(summary=summary(verdicts), **facts), *lines])
+    """Return the page of the default benchmarks. ``facts`` are those of machine(), and the run's commits."""
+    lines, verdicts, costs = [], [], []
+    for section in sections:
+        shown = [
+            ShownRow(benchmark.name, row, results[benchmark.name])
+            for benchmark in section.benchmarks
+            for row in benchmark.rows
+            if benchmark.is_default and row.is_on_page
+        ]
+        costs += [entry for entry in shown if not entry.row.is_comparison]
+        if comparisons := [entry for entry in shown if entry.row.is_comparison]:
+            lines += _comparisons(section, comparisons)
+            verdicts += [row.verdict(measured) for _, row, measured in comparisons]
+    return "\n".join([HEAD.format(summary=summary(verdicts), **facts), *lines, *_costs(costs)])
