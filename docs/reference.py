@@ -1,7 +1,8 @@
 """Writes the reference of scenario files from their JSON schema: python docs/reference.py.
 
 The texts are the docstrings in shoal/scenario/schema/. A key without one is an error.
-Keys that several steps share are described once, above those steps.
+Keys that several steps share are described once, above those steps. Neighbouring keys with the same type,
+default and docstring share a row.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterator, Sequence
+from itertools import groupby
 from pathlib import Path
 from typing import Any, NamedTuple, TypeAlias
 
@@ -18,23 +20,27 @@ PAGE = ROOT / "docs/reference/experiments/scenario-reference.md"
 Schema: TypeAlias = dict[str, Any]
 
 HEAD = """\
-<!-- docs/reference.py writes this page. Its texts are the docstrings in shoal/scenario/schema/. -->
+<!-- docs/reference.py writes this page from the docstrings in shoal/scenario/schema/. -->
 
 # Reference of scenario files
 
-This page defines every key and step; other keys are errors. [Scenarios](scenarios.md) shows how to use them.
+This page defines every key and step, and [Scenarios](scenarios.md) shows how to use them.
+Other keys are errors, except top-level keys that begin with `x-`.
 
 A *time* is a number with its unit: `500us`, `250ms`, `10s`, `2m`, `1h`.
-A *map* has names of your choice as its keys. An optional key without a default is empty or unset.
+A *list* or a *map* holds text, unless another type follows. You choose the keys of a map.
+Unless a default is given, a boolean is false, and any other optional key is empty or unset.
 
 ## Top level
 """
 STEPS = """\
 ## Steps
 
-Each entry of `timeline` is a step, such as `{do: heal, at: 5s}`. `do` names its kind. All steps have:
+Each entry of `timeline` is a step, such as `{do: heal, at: 5s}`. `do` names its kind.
+The keys whose types stand in a step's description are required. All steps have:
 """
-REQUIRED = "**required**"
+TABLE_ROWS_MIN = 3
+"""Fewer keys are easier to read as a list."""
 OPERATIONS = "The commands for [the operations of the `model`](workloads.md#workloads)."
 TYPES = {"string": "text", "boolean": "boolean", "integer": "integer", "number": "number"}
 TITLES = {"ScenarioCommand": "Operation"}
@@ -118,29 +124,28 @@ def _group_section(group: StepGroup, steps: Sequence[Schema], known: Schema) -> 
     shared = _shared_keys(members)
     wider = next((other for other in reversed(_groups_of(members[0])) if other is not group), group)
     described_above = _shared_keys([step for step in steps if wider in _groups_of(step)])
-    named = {step["properties"]["do"]["enum"][0]: step for step in members}
-    yield from (f"## {group.title}", " · ".join(f"[`{name}`](#{name})" for name in named), group.introduction)
+    yield from (f"## {group.title}", group.introduction)
     yield _key_table(members[0], [key for key in shared if key not in described_above], known)
-    for name, step in named.items():
-        yield f"### {name}"
+    for step in members:
+        yield f"### {step['properties']['do']['enum'][0]}"
         yield from _section_body(
             step, [key for key in step["properties"] if key not in ("do", *shared)], known
         )
 
 
 def _section_body(part: Schema, keys: Sequence[str], known: Schema) -> Iterator[str]:
-    """Yield the description and the keys. Required keys that the description explains need no table."""
+    """Yield the description and the keys. Required keys that the description names get their types there."""
     text = _description(part)
     if other := known.get(SHARES_KEYS_WITH.get(part["title"], "")):
         shared = _shared_keys([part, other])
-        text += f" The keys {_names(shared)} are described under {_link(other)}."
+        text += f" It shares {_names(shared)} with {_link(other)}."
         keys = [key for key in keys if key not in shared]
-    table = _key_table(part, keys, known)
-    if keys and all(key in part["required"] and f"`{key}`" in text for key in keys):
-        typed = (f"`{key}` ({_format_type(part['properties'][key], known)})" for key in keys)
-        yield f"{text} **Required:** {', '.join(typed)}."
+    if all(key in part["required"] and f"`{key}`" in text for key in keys):
+        for key in keys:
+            text = text.replace(f"`{key}`", f"`{key}` ({_format_type(part['properties'][key], known)})", 1)
+        yield text
     else:
-        yield from (text, table)
+        yield from (text, _key_table(part, keys, known))
 
 
 def _names(keys: Sequence[str]) -> str:
@@ -162,58 +167,83 @@ def _description(node: Schema) -> str:
 
 
 def _key_table(part: Schema, keys: Sequence[str], known: Schema) -> str:
-    """Return a table of the keys, or a list item if there is only one."""
+    """Return a table of the keys, or a list if they are few."""
     rows = list(_key_rows(part, keys, known))
-    if len(rows) == 1:
-        name, kind, default, meaning = rows[0]
-        detail = default if default in ("", REQUIRED) else f"default {default}"
-        return f"* {name} ({', '.join(filter(None, (kind, detail)))}): {meaning}"
-    lines = (f"| {' | '.join(row)} |" for row in rows)
-    return "\n".join(["| key | type | default | meaning |", "|---|---|---|---|", *lines]) if rows else ""
+    if len(rows) < TABLE_ROWS_MIN:
+        return "\n".join(f"* {names} ({kind}): {meaning}" for names, kind, meaning in rows)
+    return "\n".join(
+        ["| key | type | meaning |", "|---|---|---|", *(f"| {' | '.join(row)} |" for row in rows)]
+    )
 
 
-def _key_rows(part: Schema, keys: Sequence[str], known: Schema) -> Iterator[tuple[str, str, str, str]]:
-    """Yield the cells for each key, the required keys first. A workload's operations share the last row."""
-    types = {key: _format_type(part["properties"][key], known) for key in keys}
-    operations = [key for key in keys if _link(known["ScenarioCommand"]) in types[key]]
-    for key in sorted(keys, key=lambda key: key not in part["required"]):
+def _key_rows(part: Schema, keys: Sequence[str], known: Schema) -> Iterator[tuple[str, str, str]]:
+    """Yield the cells of each row: first the required keys, and last the operations of a workload."""
+
+    def is_operation(key: str) -> bool:
+        return _link(known["ScenarioCommand"]) in _format_type(part["properties"][key], known)
+
+    def cells(key: str) -> tuple[str, str]:
         node = part["properties"][key]
         if "description" not in node:
             raise ValueError(f"the key {key} of {part['title']} needs a docstring")
-        if key not in operations:
-            default = REQUIRED if key in part["required"] else _format_default(node.get("default"))
-            yield f"`{key}`", types[key], default, _description(node)
-    if operations:
-        yield _names(operations), types[operations[0]], "", OPERATIONS
+        kind = _format_type(node, known)
+        if key in part["required"]:
+            kind += "; **required**"
+        elif default := _format_default(node):
+            is_listed = default in kind
+            kind = (
+                kind.replace(default, f"{default} (default)") if is_listed else f"{kind}; default {default}"
+            )
+        return kind, OPERATIONS if is_operation(key) else _description(node)
+
+    ordered = sorted(keys, key=lambda key: (key not in part["required"], is_operation(key)))
+    for (kind, meaning), alike in groupby(ordered, cells):
+        yield _names(list(alike)), kind, meaning
 
 
-def _format_default(value: object) -> str:
-    if value is None or value == "" or isinstance(value, list | dict):
+def _format_default(node: Schema) -> str:
+    """Return the default, or nothing if the head of the page implies it."""
+    value = node.get("default")
+    if value is None and {"type": "boolean"} in node.get("anyOf", ()):
+        return "unset"
+    if value is None or value is False or value == "" or isinstance(value, list | dict):
         return ""
     return "`" + json.dumps(value).strip('"').removesuffix(".0") + "`"
 
 
 def _format_type(node: Schema, known: Schema) -> str:
+    *others, last = _alternatives(node, known)
+    return f"{', '.join(others)} or {last}" if others else last
+
+
+def _alternatives(node: Schema, known: Schema) -> list[str]:
+    """Return the types and the literal values that a node allows."""
     if "$ref" in node and "properties" in (node := _resolve_reference(node, known)):
-        return _link(node)
+        return [_link(node)]
     if "discriminator" in node:
-        return "[step](#steps)"
-    if not node.keys() & {"type", "anyOf", "enum"}:
-        return "any value"
-    if node.get("type") == "object" and "additionalProperties" not in node:
-        return "map"
+        return ["[step](#steps)"]
     if "anyOf" in node:
-        return ", or ".join(
-            _format_type(option, known) for option in node["anyOf"] if option.get("type") != "null"
-        )
+        options = (option for option in node["anyOf"] if option.get("type") != "null")
+        return [name for option in options for name in _alternatives(option, known)]
     if "enum" in node:
-        return " / ".join(f"`{value}`" for value in node["enum"] if value)
+        return [f"`{value}`" for value in node["enum"] if value]
+    return [_format_single_type(node, known)]
+
+
+def _format_single_type(node: Schema, known: Schema) -> str:
+    if "type" not in node:
+        return "any value"
     if "prefixItems" in node:
         return f"\\[{', '.join(_format_type(child, known) for child in node['prefixItems'])}\\]"
-    for key, word in (("items", "list"), ("additionalProperties", "map")):
-        if key in node:
-            return f"{word} of {_format_type(node[key], known)}"
-    return "time" if "pattern" in node else TYPES[node["type"]]
+    if node["type"] not in ("array", "object"):
+        return "time" if "pattern" in node else TYPES[node["type"]]
+    word, key = ("list", "items") if node["type"] == "array" else ("map", "additionalProperties")
+    content = node.get(key, {})
+    inner = _format_type(content, known)
+    if inner == TYPES["string"]:
+        return word
+    is_mixed = " or " in inner and "anyOf" in content and "discriminator" not in content
+    return f"{word} of ({inner})" if is_mixed else f"{word} of {inner}"
 
 
 if __name__ == "__main__":

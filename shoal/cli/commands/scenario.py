@@ -109,7 +109,7 @@ def list_steps(as_json: bool) -> None:
     print_table(("DO", "KEYS", "WHAT HAPPENS"), rows)
     click.echo(
         "\nEvery step needs `at`, and can have an `id`. Keys in brackets are optional.\n"
-        "Faults, from partition to backends-kept, also need `for`, and can have\n"
+        "Faults, from partition to delay-call, also need `for`, and can have\n"
         f"{', '.join(FAULT_KEYS[1:])}."
     )
     print_next_step(suggested_command("scenario check FILE"))

@@ -28,7 +28,7 @@ SYSTEM_KEYS = ("consistency", "port", "carry", *LOGIN_KEYS)
 
 
 class ScenarioClient(Struct, frozen=True, kw_only=True):
-    """A program that stays alive, and reads statements from its stdin."""
+    """A long-running program that reads statements from stdin."""
 
     command: tuple[str, ...]
     """The program and its arguments."""
@@ -48,11 +48,11 @@ class ScenarioSetup(Struct, frozen=True, kw_only=True):
     """A command that must succeed before the clients and the timeline start."""
 
     containers: tuple[str, ...]
-    """The containers in which the command runs, one after the other."""
+    """The containers that run the command, in turn."""
     command: tuple[str, ...]
     """The program and its arguments."""
     within: Seconds = seconds(30.0)
-    """How long Shoal retries the command until it exits with 0."""
+    """How long Shoal retries until the exit code is 0."""
 
 
 Command: TypeAlias = tuple[str, ...] | str | ScenarioCommand | None
@@ -73,76 +73,71 @@ else:
 
 
 class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
-    """Sends a request at a regular interval or, with `model`, runs a workload."""
+    """Sends requests at regular intervals or, with `model`, runs a workload."""
 
     source: str | tuple[str, ...] = msgspec.field(name="from")
-    """The container that sends the requests. A workload can have a list of containers."""
+    """The container that sends the requests. A workload can have several."""
     to: str = ""
-    """A container, service, name or address. With `system`, the default is the server in each client's own
+    """A container, service, name or address. With `system`, it defaults to the server in each client's
     container."""
     every: Seconds | None = None
-    """The minimum time between two requests of a client. The default is 1s, or 100ms in a workload, 5ms with
-    `client`, and 20ms for a ready client's transactions. On virtual time, workloads default to a lower
-    rate."""
+    """The minimum time between a client's requests; by default 1s, or 100ms in a workload, 5ms with `client`,
+    and 20ms for a ready client's transactions. On virtual time, workloads default to a lower rate."""
     kind: Literal["ping", "resolve", "fetch"] = "ping"
-    """An HTTP request (`fetch`), a ping, or a DNS query (`resolve`)."""
+    """An HTTP request, a ping, or a DNS query."""
     method: Method | None = None
     """The HTTP method; by default GET, or POST with a `body`."""
     body: str | None = None
-    """The body of the HTTP request. It is sent as JSON if it begins with `{` or `[`, else as a form."""
+    """The HTTP body, sent as JSON if it begins with `{` or `[`, else as a form."""
     status: Statuses | None = None
     """The expected HTTP status; by default any below 400."""
     timeout: Seconds | None = None
-    """After this time, a request has failed, and a workload's operation is unknown. The default is 1s, or 2s
-    for a workload, plus six times the longest round trip between sites."""
+    """After this time, a request has failed, and an operation is unknown. The default is 1s (2s in a
+    workload), plus six times the longest round trip between sites."""
     may_lose: int | str | None = None
     """How many requests may fail, such as `3` or `5%`; by default any number."""
     latency: dict[str, Seconds] = {}
-    """Upper limits for the latency percentiles of all requests, such as `{p95: 300ms}`."""
+    """Upper limits for latency percentiles of all requests, such as `{p95: 300ms}`."""
     model: ModelName = ""
     """The data type that the workload tests."""
     system: SystemName = ""
-    """Runs the workload with Shoal's ready client for this system, in place of your commands. With `http`,
-    `write` and `read` describe its requests."""
+    """Uses Shoal's ready client for this system in place of your commands. With `http`, `write` and `read`
+    describe its requests."""
     consistency: str | None = None
-    """The guarantee that a ready client asks its system for. Each system has its own values."""
+    """The guarantee that a ready client asks for. Each system has its own values."""
     port: int | None = None
-    """The server's TCP port for a ready client; by default the usual port."""
+    """The TCP port of a ready client's server; by default the usual port."""
     carry: str | ScenarioCarry | None = None
-    """With `system: http`, the JSON field whose token each client sends back with its next request."""
+    """With `system: http`, the token to carry, or just its JSON field."""
     user: str | None = None
-    """A ready client's user; by default from the server's variables."""
+    """A ready client's login; by default from the server's variables. The password can be a token."""
     password: str | None = None
-    """A ready client's password or token; by default from the server's variables."""
+    """A ready client's login; by default from the server's variables. The password can be a token."""
     database: str | None = None
-    """The database in which a ready client creates its table or collection."""
+    """Where a ready client creates its table or collection."""
     clients: int | None = None
-    """The number of clients in each container. The default is 2, or 5 for list-append. It is 1 for the
-    ready clients of several members of Consul, etcd, NATS, ZooKeeper or a register over HTTP."""
+    """The clients in each container; by default 2, or 5 for list-append. Ready clients of several members of
+    Consul, etcd, NATS, ZooKeeper or an HTTP register default to 1."""
     readers: int | None = None
-    """The number of further clients in each container that only read. They go on while writes hang. The
-    default is 0."""
+    """Further clients in each container that only read, even while writes hang; by default 0."""
     client: tuple[str, ...] | ScenarioClient | None = None
-    """A long-running program, such as `psql`, that gets the operations on its stdin."""
+    """A program, such as `psql`, that gets the operations."""
     keys: int | None = None
-    """How many values of `{key}` are in use at a time. The default is 5 for list-append, and 3 for causal and
-    for registers with `system`."""
+    """How many values of `{key}` are in use at once; by default 5 for list-append, and 3 for causal and for
+    registers with `system`."""
     appends: int | None = None
-    """How many appends list-append makes to each key; by default 32."""
+    """The appends to each key of list-append; by default 32."""
     pause: Seconds | None = None
-    """The longest random pause between two statements of a transaction; by default 0s."""
+    """The longest random pause between a transaction's statements; by default 0s."""
     isolation: Level | None = None
-    """The isolation level that list-append checks; by default serializable."""
+    """The level that list-append checks; by default serializable."""
     recovery: Seconds | None = None
-    """The run fails unless a write succeeds within this time after the last fault."""
+    """A write must succeed within this time after the last fault."""
     reads: float | None = None
-    """The share of reads among the operations.
-
-    The default is 0.5, or 0.05 with the model `log`. By default, a set is read only at the end.
-    """
+    """The share of reads; by default 0.5, or 0.05 for a log. By default, a set is read only at the end."""
     settle: Seconds | None = None
-    """How long after the timeline the traffic may take to work again, and how long the final reads wait for a
-    missing write. The default is the scenario's `settle`."""
+    """How long after the timeline the traffic may take to work again, and the final reads wait for a missing
+    write; by default the scenario's `settle`."""
     may_stay_broken: bool = False
     """This traffic need not work again after the faults."""
     may_differ: bool | None = None
@@ -264,19 +259,19 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
 
 
 class ScenarioWatch(Struct, frozen=True, kw_only=True):
-    """A command that runs periodically in some containers. The report shows when its output changed."""
+    """A command that runs periodically. The report shows when its answer changed."""
 
     containers: tuple[str, ...]
-    """The containers that run the command."""
+    """Where the command runs."""
     command: tuple[str, ...]
-    """The program and its arguments. The last line of its output is the watch's answer."""
+    """The program and its arguments. Its last line of output is the answer."""
     pattern: str = ""
     """A regular expression whose first match, or its group, becomes the answer."""
     every: Seconds = seconds(1.0)
-    """The time between two runs."""
+    """The time between runs."""
     timeout: Seconds = seconds(5.0)
-    """After this time, the container counts as having given no answer."""
+    """A slower run counts as no answer."""
     same_at_end: bool = False
-    """All running containers must give the same answer within `settle` after the timeline."""
+    """All running containers must answer alike within `settle` after the timeline."""
     never_falls: bool = False
     """Each container's answer must be a number that never decreases."""

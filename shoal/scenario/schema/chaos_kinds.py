@@ -27,47 +27,47 @@ Pick: TypeAlias = Literal["one", "minority", "majority", "all"]
 
 
 class ScenarioChaos(Struct, frozen=True, kw_only=True):
-    """Faults at random times. The seed determines the time, kind, target and duration of each fault."""
+    """The seed determines each random fault's time, kind, target and duration."""
 
     nodes: tuple[str, ...] = ()
-    """The target hosts. Give either these or `containers`."""
+    """The targets: either hosts or containers."""
     containers: tuple[str, ...] = ()
-    """The target containers."""
+    """The targets: either hosts or containers."""
     coordinators: tuple[str, ...] = ()
-    """Containers that hold no data, but take part in a failover, such as Sentinels, arbiters and proxies. The
-    common recipe kills, pauses, restarts and cuts them off too, and cuts the primary off from them."""
+    """Containers without data that take part in a failover, such as Sentinels, arbiters and proxies. The
+    common recipe also kills, pauses, restarts and isolates them, and cuts the primary off from them."""
     replaced: tuple[str, ...] | None = msgspec.field(name="replace", default=None)
-    """The targets that the common recipe replaces by new containers. The default is each Compose service with
-    a named volume, or with a bind mount for its data."""
+    """The targets that the common recipe replaces by new containers; by default each Compose service with a
+    named volume, or a bind mount for its data."""
     kinds: tuple[ChaosKind, ...] = msgspec.field(name="do", default=("auto",))
-    """The kinds of fault to choose from. The default, `auto`, is the common recipe. Most kinds are the steps
-    of the same name. `partition` cuts some targets off, `one-way` drops only what they send, and `ring` and
-    `bridge` are shapes of a partition. A killed target starts again later. `power-failure` and `crash-point`
-    are kills with `power` or a random `point`, `lose-files` and `replace` are restarts with `loses_files` or
-    `new_container`, and the `-disk` kinds are forms of the `disk` step."""
+    """The kinds of fault. The default, `auto`, is the common recipe. Most are the steps of the same name, and
+    a killed target starts again later. `partition` cuts some targets off, `one-way` drops only what they
+    send, and `ring` and `bridge` are shapes of a partition. `power-failure` and `crash-point` are kills with
+    `power` or a random `point`, `lose-files` and `replace` are restarts with `loses_files` or
+    `new_container`, and the `-disk` kinds are `disk` steps."""
     without: tuple[RecipeKind, ...] = ()
-    """The kinds of fault to leave out of the common recipe."""
+    """The kinds to omit from the common recipe."""
     also: tuple[DiskErrorKind, ...] = msgspec.field(name="with", default=())
-    """The kinds of fault to add to the common recipe."""
+    """The kinds to add to the common recipe."""
     disk: DiskModel | None = None
-    """The disk model of the power failures. For real programs, the default is `ext4`."""
+    """The model of power failures; by default `ext4` for real programs."""
     every: tuple[Seconds, Seconds] = msgspec.field(default_factory=lambda: (Seconds(0.2), Seconds(2.0)))
-    """The shortest and the longest time from one fault to the next; by default 200ms and 2s."""
+    """The shortest and longest time between faults; by default 200ms and 2s."""
     lasts: tuple[Seconds, Seconds] | None = msgspec.field(name="for", default=None)
-    """The shortest and the longest duration of a fault; by default 100ms and 4s. By default, the common
-    recipe makes some pauses and network faults much longer."""
+    """The shortest and longest duration of a fault; by default 100ms and 4s, and much longer for some pauses
+    and network faults of the common recipe."""
     begins: Seconds = msgspec.field(name="from", default_factory=lambda: Seconds(0.0))
-    """No fault begins before this time."""
+    """No fault begins earlier."""
     until: Seconds | None = None
-    """When all random faults must have ended; by default at `lasts`, or else 15s after `from`. The common
-    recipe's waits for a write do not count."""
+    """When all faults must have ended; by default at `lasts`, or else 15s after `from`. The common recipe's
+    waits for a write do not count."""
     pick: tuple[Pick, ...] | None = None
     """How many targets a kill, pause or restart may hit; by default one, or any number in the common
     recipe."""
     command: tuple[str, ...] = ()
-    """What the kind `command` runs. `{target}` becomes the name of the target container."""
+    """What the kind `command` runs. `{target}` becomes the target container's name."""
     undo: tuple[str, ...] = ()
-    """The command that ends a fault of the kind `command`."""
+    """The command that ends that fault."""
     runs_in: str = ""
     """The container that runs `command` and `undo`; by default the target."""
 

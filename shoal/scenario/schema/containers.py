@@ -22,36 +22,34 @@ class ScenarioNetwork(Struct, frozen=True, kw_only=True):
     """A network, as `docker network create` makes it."""
 
     driver: str = "overlay"
-    """The network driver, such as overlay, bridge, macvlan or ipvlan."""
+    """The driver, such as overlay, bridge, macvlan or ipvlan."""
     subnet: str = ""
-    """The IPv4 subnet, as for `--subnet`."""
+    """The IPv4 `--subnet`, `--ip-range` (the part for containers) and `--gateway`."""
     range: str = ""
-    """The part of `subnet` from which containers get their addresses, as for `--ip-range`."""
+    """The IPv4 `--subnet`, `--ip-range` (the part for containers) and `--gateway`."""
     gateway: str = ""
-    """The IPv4 gateway, as for `--gateway`."""
+    """The IPv4 `--subnet`, `--ip-range` (the part for containers) and `--gateway`."""
     enable_ipv4: bool = True
     """With false, the network has only IPv6."""
     enable_ipv6: bool = False
-    """Enables IPv6 in a bridge, macvlan or ipvlan network.
-
-    `subnet6` implies this key. Without `subnet6`, each host chooses a subnet.
-    """
+    """Enables IPv6 in a bridge, macvlan or ipvlan network. `subnet6` implies it; otherwise each host chooses
+    a subnet."""
     subnet6: str = ""
-    """The IPv6 subnet."""
+    """The IPv6 `--subnet`, `--ip-range` and `--gateway`."""
     range6: str = ""
-    """The part of `subnet6` from which containers get their addresses."""
+    """The IPv6 `--subnet`, `--ip-range` and `--gateway`."""
     gateway6: str = ""
-    """The IPv6 gateway."""
+    """The IPv6 `--subnet`, `--ip-range` and `--gateway`."""
     internal: bool = False
-    """Isolates the network, as `--internal` does."""
+    """Isolates the network (`--internal`)."""
     ingress: bool = False
-    """Whether this network replaces the `ingress` network, which carries the published ports of services."""
+    """Replaces the `ingress` network, which carries the published ports of services."""
     options: dict[str, str] = {}
-    """The options of the driver, as for `--opt`."""
+    """The driver's options (`--opt`)."""
     ipam_options: dict[str, str] = {}
-    """The options of address management, as for `--ipam-opt`."""
+    """The options of address management (`--ipam-opt`)."""
     on: tuple[str, ...] = ()
-    """The hosts that each get their own copy of a local network, such as a bridge; by default all."""
+    """The hosts that each get a copy of a local network, such as a bridge; by default all."""
     alias: str = ""
     """A second name for DNS and docker commands, which reverse lookups return."""
 
@@ -62,21 +60,21 @@ class ContainerOrServiceSpec(Struct, frozen=True, kw_only=True):
     network: str = ""
     """The network to join."""
     networks: tuple[str, ...] = ()
-    """Several networks to join, in place of `network`."""
+    """Several networks, in place of `network`."""
     image: str = "alpine"
-    """The image. `python` runs your Python programs, and `host` any program of your machine."""
+    """The image `python` runs your Python programs, and `host` any program of your machine."""
     command: tuple[str, ...] = ()
-    """The program and its arguments. The default is the image's own command."""
+    """The program and its arguments; by default the image's command."""
     files: str = ""
-    """A folder beside the scenario file. It is mounted read-only at /app, the working directory."""
+    """A folder beside the scenario file, mounted read-only at /app, the working directory."""
     environment: dict[str, str] = {}
-    """Environment variables, as for `-e`."""
+    """Environment variables (`-e`)."""
     user: str = ""
-    """The user, as for `-u`: "www-data" or "1000:1000"."""
+    """The user (`-u`): "www-data" or "1000:1000"."""
     cap_add: tuple[str, ...] = ()
-    """Added capabilities, such as NET_ADMIN, which lets a container configure its own network."""
+    """Added capabilities, such as NET_ADMIN to configure the container's network."""
     publish: tuple[str, ...] = ()
-    """Published ports, as for `-p`: "8080:80" or "53:53/udp"."""
+    """Published ports (`-p`): "8080:80" or "53:53/udp"."""
 
     @property
     def runs_user_program(self) -> bool:
@@ -89,15 +87,15 @@ class ScenarioContainer(ContainerOrServiceSpec, frozen=True, kw_only=True):
     """A container, as `docker run -d` starts it."""
 
     on: str
-    """The host that runs the container."""
+    """The container's host."""
     address: str = ""
-    """The container's IPv4 address in its first network, as for `--ip`."""
+    """Its address in its first network (`--ip`, `--ip6`)."""
     address6: str = ""
-    """The container's IPv6 address in its first network, as for `--ip6`."""
+    """Its address in its first network (`--ip`, `--ip6`)."""
     aliases: tuple[str, ...] = ()
-    """More DNS names for the container, as for `--network-alias`."""
+    """More DNS names (`--network-alias`)."""
     restart: str = "no"
-    """The restart policy, as for `--restart`."""
+    """The restart policy (`--restart`)."""
     data: Folders = ()
     """The data folders. For real programs, disk faults and power failures affect only these."""
 

@@ -7,27 +7,24 @@ from shoal.scenario.schema.values import Seconds, Struct, seconds
 
 
 class CrashPoint(Struct, frozen=True, kw_only=True):
-    """The disk call in a `data` folder at which a container is killed.
-
-    The seed chooses the details of the call that you leave out.
-    """
+    """The disk call in a `data` folder at which a container is killed. The seed chooses what you omit."""
 
     when: When | None = None
-    """Whether the container is killed before or after the call."""
+    """The kill's moment, relative to the call."""
     call: Call | None = None
     """The kind of call."""
     file: str = ""
-    """The file's absolute path, with the wildcards `*` and `?`. As in summaries, `#` stands for a number or a
-    random name."""
+    """An absolute path, with the wildcards `*` and `?`. As in summaries, `#` stands for a number or a random
+    name."""
     nth: int | None = None
-    """Which matching call triggers the kill, counted from the step's start. With both `call` and `file`, the
-    default is 1."""
+    """Which matching call since the step's start triggers the kill; by default 1 with both `call` and
+    `file`."""
     within: Seconds = seconds(10.0)
-    """If the call does not come within this time, nothing is killed."""
+    """If the call takes longer to come, nothing is killed."""
     sweep: bool = False
-    """If true, the kill comes at the first crash point that this run has not tried. Later `wait` steps and
-    kills of the sweep wait for it. If no such point comes in time, the container may be killed all the same,
-    so that the next kill meets its recovery. The common recipe uses this option."""
+    """Kills at the first crash point that this run has not tried, as the common recipe does. Later `wait`
+    steps and kills of the sweep wait for it. If no such point comes in time, the container may still be
+    killed, so that the next kill meets its recovery."""
 
     def describe(self) -> str:
         """Describe the moment, as in "just after sync 2 of /data/log"."""

@@ -10,31 +10,30 @@ class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
     """Runs a command in a container, as `docker exec` does, and checks its exit code and output."""
 
     container: str = ""
-    """The container in which the command runs. Give either this or `local`."""
+    """Where the command runs. Give either this or `local`."""
     local: bool = False
-    """Runs the command on your machine. This needs `shoal play --allow-local`."""
+    """Runs the command on your machine, which needs `shoal play --allow-local`."""
     folder: str = ""
-    """The working directory of a local command, relative to the scenario file; by default the current
+    """A local command's working directory, relative to the scenario file; by default the current
     directory."""
     command: tuple[str, ...]
     """The program and its arguments."""
     code: int = 0
-    """The exit code that the command must have."""
+    """The expected exit code."""
     prints: str = ""
     """The output must contain this text, so `0` also matches `10`."""
     prints_exactly: str | None = None
     """The output must equal this text, except for trailing newlines."""
     within: Seconds = seconds(0.0)
-    """How long Shoal retries the command until it gives the expected result."""
+    """How long Shoal retries until the result is as expected."""
     timeout: Seconds | None = None
-    """After this time, the command has failed. Without this key or `within`, the run is undecided after
-    60s."""
+    """A slower command fails. Without this key or `within`, the run is undecided after 60s."""
     background: bool = False
     """Later steps do not wait for the command, but the end of the run does."""
     blocks: bool = False
-    """Pauses the timeline until this step has finished, including its retries."""
+    """Pauses the timeline until the step and its retries have finished."""
     may_fail: bool = False
-    """Ignores the result, as for a command that only generates load."""
+    """Ignores the result, as for a load generator."""
 
 
 def is_local_exec_step(step: Step) -> bool:

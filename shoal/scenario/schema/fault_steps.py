@@ -37,21 +37,21 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
     others."""
 
     groups: tuple[tuple[str, ...], ...] = ()
-    """The sides of the partition, each a list of hosts."""
+    """The sides, each a list of hosts."""
     one_way: bool = False
-    """If true, only packets from the first group to the others are lost."""
+    """Only packets from the first group to the others are lost."""
     mode: Mode = Mode.DROP
-    """With `drop`, packets are discarded silently. With `reject`, the sender gets an error."""
+    """`drop` discards packets silently, and `reject` gives the sender an error."""
     flows: Flows = Flows.ALL
-    """Which connections are cut: `all` of them, the `established` ones that carried traffic before the fault,
-    or only `new` ones. With `payload`, only TCP data is blocked, so handshakes still succeed."""
+    """The connections to cut. `established` selects those that carried traffic before the fault. `payload`
+    blocks only TCP data, so handshakes still succeed."""
     flap: Seconds = seconds(0.0)
-    """If set, the partition switches on and off at this interval."""
+    """Switches the partition on and off at this interval."""
     shape: Literal["ring", "bridge"] | None = None
     """Makes the sides overlap. In a `ring`, each host of `on` reaches just enough neighbours for a majority.
     A `bridge` splits `on` or `containers` in half, and only the middle member reaches both halves."""
     spared: tuple[str, ...] | None = msgspec.field(name="except", default=None)
-    """Cuts `containers`, as one side, off from all other containers except these."""
+    """Cuts `containers`, as one side, off from all containers except these."""
 
     def with_other_side(self, containers: Iterable[str]) -> PartitionStep:
         """Return the step with the `to` that follows from its `except`, among all ``containers``."""
@@ -74,7 +74,7 @@ class PartitionStep(FaultStep, tag="partition", frozen=True, kw_only=True):
 
 
 class LossStep(FaultStep, tag="loss", frozen=True, kw_only=True):
-    """Drops packets at random."""
+    """Drops packets and calls at random."""
 
     rate: Fraction
     """The fraction of packets to drop, from 0 to 1."""
@@ -97,10 +97,10 @@ class LossStep(FaultStep, tag="loss", frozen=True, kw_only=True):
 
 
 class DelayStep(FaultStep, tag="delay", frozen=True, kw_only=True):
-    """Delays packets, without changing their order."""
+    """Delays packets and calls, including those to published ports, without changing their order."""
 
     delay: Seconds
-    """The time that is added to each packet."""
+    """The delay of each packet."""
     jitter: Annotated[Seconds, ChaosCliParameter("Vary the delay by up to this time.")] = seconds(0.0)
 
     command = ChaosCommand(
@@ -156,7 +156,7 @@ class DuplicateStep(FaultStep, tag="duplicate", frozen=True, kw_only=True):
 
 
 class CorruptStep(FaultStep, tag="corrupt", frozen=True, kw_only=True):
-    """A fraction `rate` of all packets, from 0 to 1, arrives with one bit flipped."""
+    """Flips one bit in a fraction `rate` of all packets, from 0 to 1. The receiver drops most of them."""
 
     rate: Fraction
     """The fraction of packets to corrupt, from 0 to 1."""
@@ -177,7 +177,7 @@ class BandwidthStep(FaultStep, tag="bandwidth", frozen=True, kw_only=True):
     """Limits the bandwidth to each peer. Excess packets wait in a queue, and are lost if it is full."""
 
     bits_per_second: Annotated[float, ChaosCliParameter(name="rate", unit="bandwidth")]
-    """The bandwidth limit for the traffic to each peer."""
+    """The limit for each peer."""
     queue_bytes: Annotated[int, ChaosCliParameter("Bytes that can wait in the queue.", "queue", "bytes")] = (
         256 << 10
     )
@@ -196,7 +196,7 @@ class BandwidthStep(FaultStep, tag="bandwidth", frozen=True, kw_only=True):
 
 
 class MtuStep(FaultStep, tag="mtu", frozen=True, kw_only=True):
-    """Packets longer than `mtu` bytes are lost, without an error message."""
+    """Silently drops packets that have more bytes than `mtu`: an MTU black hole."""
 
     mtu: int
     """The size of the largest packet that passes, in bytes."""
@@ -246,10 +246,10 @@ class ClockSkewStep(FaultStep, tag="clock-skew", frozen=True, kw_only=True):
     """Changes the clocks of hosts or containers."""
 
     rate: float = 1.0
-    """The speed of the clock, as a multiple of its normal speed. Only sleeps and timers that start during the
-    fault are affected. Afterwards, the clock keeps any lead that it has gained."""
+    """The clock's speed, as a multiple of normal. It affects only sleeps and timers that start during the
+    fault. Afterwards, the clock keeps any lead."""
     offset: Seconds = seconds(0.0)
-    """How far the time of day is moved forward. A negative value moves it back."""
+    """Moves the time of day forward, or back if negative."""
 
     def to_impairment(self) -> ClockSkew:
         return ClockSkew(self.rate, self.offset)
@@ -276,7 +276,7 @@ class StoreUnavailableStep(FaultStep, tag="store-unavailable", frozen=True, kw_o
 
 
 class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
-    """Adds a `delay` to each request of the hosts to the store (etcd), and to each response."""
+    """Adds a `delay` to each request to the store, and to each response."""
 
     delay: Seconds
     """The time that is added to each request, and to each response."""
@@ -301,10 +301,10 @@ class StoreSlowStep(FaultStep, tag="store-slow", frozen=True, kw_only=True):
 
 
 class StoreMemberLostStep(FaultStep, tag="store-member-lost", frozen=True, kw_only=True):
-    """Takes down one server of the store (etcd). The simulator lacks this step."""
+    """Takes down one etcd member of the store. The simulator lacks this step."""
 
     member: int = 1
-    """The number of the etcd member to take down."""
+    """The number of that member."""
 
     def describe(self) -> str:
         return f"member {self.member} of the store is lost"
@@ -338,7 +338,7 @@ class NameServerSilentStep(FaultStep, tag="name-server-silent", frozen=True, kw_
 
 
 class PortDeadStep(FaultStep, tag="port-dead", frozen=True, kw_only=True):
-    """The published ports of the hosts do not work."""
+    """The hosts' published ports do not work."""
 
     mode: Mode = Mode.DROP
     """With `drop`, connections hang. With `reject`, they are refused."""
@@ -351,7 +351,7 @@ class PortDeadStep(FaultStep, tag="port-dead", frozen=True, kw_only=True):
 
 
 class FlowsKeptStep(FaultStep, tag="flows-kept", frozen=True, kw_only=True):
-    """The hosts keep stale connection tracking (conntrack) entries for containers that have been removed."""
+    """The hosts keep stale connection tracking (conntrack) entries of removed containers."""
 
     only_planes = (Plane.TRACKING,)
     text = "connection tracking keeps removed containers"
@@ -374,7 +374,7 @@ class FlowsKeptStep(FaultStep, tag="flows-kept", frozen=True, kw_only=True):
 
 
 class BackendsKeptStep(FaultStep, tag="backends-kept", frozen=True, kw_only=True):
-    """The hosts' load balancers keep sending requests to service tasks that have stopped."""
+    """The hosts' load balancers keep sending requests to stopped tasks."""
 
     only_planes = (Plane.BALANCERS,)
     text = "balancers keep tasks that have stopped"

@@ -53,18 +53,18 @@ class LifecycleStep(Step, frozen=True, kw_only=True):
     """The base of the steps that kill, pause, start or restart nodes or containers."""
 
     node: str = ""
-    """The target host. Give exactly one of `node`, `container`, `nodes` and `containers`."""
+    """A single target. Give exactly one of `node`, `container`, `nodes` and `containers`."""
     container: str = ""
-    """The target container."""
+    """A single target. Give exactly one of `node`, `container`, `nodes` and `containers`."""
     nodes: tuple[str, ...] | Pick = ()
-    """The target hosts, by name or as a share of all hosts. `kill` and `pause` hit them at once, and
-    `restart` one at a time."""
+    """Hosts, by name or as a share of all. `kill` and `pause` hit them at once, and `restart` one at a
+    time."""
     containers: tuple[str, ...] = ()
-    """A list of target containers."""
+    """Several containers."""
     pick: Pick | None = None
-    """Limits the step to a random subset of the listed targets."""
+    """Picks a random subset of the listed targets."""
     optional: bool = False
-    """If a host refuses the step, it counts as not done, and the run does not fail. `chaos` sets this key."""
+    """A step that a host refuses counts as not done, and does not fail the run. `chaos` sets this key."""
 
     @property
     def target_name(self) -> str:
@@ -78,21 +78,21 @@ class KillStep(LifecycleStep, tag="kill", frozen=True, kw_only=True):
     lasts: Seconds = msgspec.field(name="for", default_factory=lambda: Seconds(0.0))
     """The target starts again after this time. With 0s, it stays down."""
     new_address: bool = False
-    """The container comes back with a new IP address, because idle containers occupy the old address."""
+    """The container returns with a new IP address, because idle containers occupy the old address."""
     power: bool = False
-    """If true, the container's data folders lose unsynced data, as in a power failure. Its host stays up."""
+    """The container's data folders lose unsynced data, as in a power failure. Its host stays up."""
     disk: DiskModel = "strict"
     """What a power failure can destroy: most of what POSIX allows (`strict`), or what ext4 can lose."""
     point: CrashPoint | None = None
-    """Delays the kill until the container makes a certain disk call. Later steps do not wait for the kill."""
+    """Delays the kill until the container makes this disk call. Later steps do not wait."""
 
 
 class StartStep(LifecycleStep, tag="start", frozen=True, kw_only=True):
-    """A host or a container that was killed starts again."""
+    """A killed host or container starts again."""
 
 
 class PauseStep(LifecycleStep, tag="pause", frozen=True, kw_only=True):
-    """Freezes a host or a container for the time `for`."""
+    """Freezes a host or a container until `for` has passed."""
 
     lasts: Seconds = msgspec.field(name="for")
     """The target continues after this time."""
@@ -102,10 +102,10 @@ class RestartStep(LifecycleStep, tag="restart", frozen=True, kw_only=True):
     """A host or a container stops gracefully and starts again."""
 
     loses_files: bool = False
-    """Replaces the container, so that the files that it wrote are lost."""
+    """Replaces the container, so that its written files are lost."""
     new_container: bool = False
-    """Replaces the container as `docker compose down` and `up` do, so that only its named volumes and bind
-    mounts keep their files."""
+    """Replaces the container as `docker compose down` and `up` do: only named volumes and bind mounts keep
+    their files."""
 
 
 class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
@@ -115,17 +115,17 @@ class DiskStep(Step, tag="disk", frozen=True, kw_only=True):
     """
 
     node: str = ""
-    """The host whose disk has the fault. Give either this or `container`."""
+    """The target: either a host or a container."""
     container: str = ""
-    """The container whose disk has the fault."""
+    """The target: either a host or a container."""
     lasts: Seconds = msgspec.field(name="for")
-    """The fault ends after this time."""
+    """The fault's duration."""
     delay: Seconds = seconds(0.0)
-    """The delay that is added to each fsync."""
+    """The delay of each fsync."""
     full: bool = False
-    """If true, writes that need a new disk block fail with "No space left on device"."""
+    """Writes that need a new block fail with "No space left on device"."""
     failing: bool = False
-    """If true, each write and fsync fails with "Input/output error"."""
+    """Each write and fsync fails with "Input/output error"."""
 
     @property
     def injected_errno(self) -> int:
@@ -137,20 +137,20 @@ class DamageStep(Step, tag="damage", frozen=True, kw_only=True):
     """Corrupts a file in a `data` folder. The simulator lacks this step."""
 
     container: str
-    """The container that owns the file. It may be stopped, but its host must be running."""
+    """The file's container. It may be stopped, but its host must run."""
     file: str
-    """The file's absolute path. With `*` or `?`, Shoal picks the last modified match that is not empty."""
+    """An absolute path. With `*` or `?`, Shoal picks the last modified match that is not empty."""
     flip: int = 0
-    """The number of bits to flip. The seed determines their positions."""
+    """How many bits to flip. The seed chooses them."""
     truncate: int = 0
-    """The number of bytes to cut off the end of the file."""
+    """How many bytes to cut off the end."""
 
 
 class CommandStep(Step, tag="command", frozen=True, kw_only=True):
-    """Runs a command of your own as a fault, such as a change of membership."""
+    """Runs your own command as a fault, such as a membership change."""
 
     container: str
-    """The container in which the command runs."""
+    """Where the command runs."""
     command: tuple[str, ...]
     """The program and its arguments. It must exit with 0."""
     undo: tuple[str, ...] = ()
@@ -158,9 +158,9 @@ class CommandStep(Step, tag="command", frozen=True, kw_only=True):
     lasts: Seconds = msgspec.field(name="for", default_factory=lambda: Seconds(0.0))
     """The time until `undo` runs."""
     timeout: Seconds | None = None
-    """After this time, a command has failed. Without this key, the run is undecided after 60s."""
+    """A slower command fails. Without this key, the run is undecided after 60s."""
     optional: bool = False
-    """If the command fails, the step counts as not done, and the run does not fail. `chaos` sets this key."""
+    """A failed command counts as not done, and does not fail the run. `chaos` sets this key."""
 
 
 class HealStep(Step, tag="heal", frozen=True, kw_only=True):
@@ -204,11 +204,11 @@ class CreateNetworkStep(Step, tag="create-network", frozen=True, kw_only=True):
     on: str
     """The host that gets the request."""
     name: str
-    """The name of the new network."""
+    """The network's name."""
     network: ScenarioNetwork = ScenarioNetwork()
-    """The network's driver, addresses and options."""
+    """Its driver, addresses and options."""
     fails: str = ""
-    """The command must fail with an error that contains this text. By default, it must succeed."""
+    """The command must fail with this text in its error. By default, it must succeed."""
 
 
 class RemoveNetworkStep(Step, tag="remove-network", frozen=True, kw_only=True):
@@ -219,7 +219,7 @@ class RemoveNetworkStep(Step, tag="remove-network", frozen=True, kw_only=True):
     name: str
     """The network to remove."""
     fails: str = ""
-    """The command must fail with an error that contains this text. By default, it must succeed."""
+    """The command must fail with this text in its error. By default, it must succeed."""
 
 
 class RunStep(Step, tag="run", frozen=True, kw_only=True):
@@ -230,7 +230,7 @@ class RunStep(Step, tag="run", frozen=True, kw_only=True):
     container: ScenarioContainer
     """The container's host, image and options."""
     fails: str = ""
-    """The command must fail with an error that contains this text. By default, it must succeed."""
+    """The command must fail with this text in its error. By default, it must succeed."""
 
 
 class RemoveStep(Step, tag="remove", frozen=True, kw_only=True):
@@ -239,7 +239,7 @@ class RemoveStep(Step, tag="remove", frozen=True, kw_only=True):
     container: str
     """The container to remove."""
     fails: str = ""
-    """The command must fail with an error that contains this text. By default, it must succeed."""
+    """The command must fail with this text in its error. By default, it must succeed."""
 
 
 class StopStep(Step, tag="stop", frozen=True, kw_only=True):
@@ -257,7 +257,7 @@ class ConnectStep(Step, tag="connect", frozen=True, kw_only=True):
     network: str
     """The network that the container joins."""
     fails: str = ""
-    """The command must fail with an error that contains this text. By default, it must succeed."""
+    """The command must fail with this text in its error. By default, it must succeed."""
 
 
 class DisconnectStep(Step, tag="disconnect", frozen=True, kw_only=True):
@@ -268,7 +268,7 @@ class DisconnectStep(Step, tag="disconnect", frozen=True, kw_only=True):
     network: str
     """The network that the container leaves."""
     fails: str = ""
-    """The command must fail with an error that contains this text. By default, it must succeed."""
+    """The command must fail with this text in its error. By default, it must succeed."""
 
 
 class WaitStep(Step, tag="wait", frozen=True, kw_only=True):
@@ -282,7 +282,7 @@ class WaitStep(Step, tag="wait", frozen=True, kw_only=True):
     count: int | None = None
     """Exactly how many containers must give the answer; by default at least one."""
     within: Seconds = seconds(60.0)
-    """How long to wait before the step fails."""
+    """The step fails after this time."""
     optional: bool = False
     """A timeout does not fail the run. `chaos` sets this key."""
 
@@ -299,88 +299,87 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """One scenario file."""
 
     title: str
-    """The name in summaries and reports; by default the file's name."""
+    """The name in summaries and reports; by default the file's."""
     about: str = ""
     """A longer description, for the report."""
     nodes: int = 3
-    """The number of hosts: node-1, node-2 and so on. With `sites`, it follows from them."""
+    """The number of hosts: node-1, node-2 and so on. `sites` implies it."""
     sites: dict[str, Hosts | ScenarioSite] = {}
-    """The sites of the cluster, each with the number or the names of its hosts."""
+    """The number or the names of each site's hosts."""
     round_trips: str = ""
-    """A CSV file with the round trips between the sites, in milliseconds."""
+    """A CSV file of round trips between the sites, in milliseconds."""
     links: tuple[ScenarioLink, ...] = ()
-    """The links between the sites. Later entries refine earlier ones, and the table."""
+    """The links between sites. Later entries refine earlier entries and `round_trips`."""
     machine_site: str = ""
-    """The site of your own machine; by default the first site."""
+    """The site of your machine, or of the swarm's etcd; by default the first."""
     etcd_site: str = ""
-    """The site of the swarm's etcd; by default the first site."""
+    """The site of your machine, or of the swarm's etcd; by default the first."""
     compose: str | tuple[str, ...] = ""
-    """A Compose file, a list of files to merge, or a project's folder. Its services become containers, beside
-    a helper container named `client`."""
+    """A Compose file, several files to merge, or a project's folder. Its services become containers, beside a
+    helper container named `client`."""
     place: dict[str, str | tuple[str, ...]] = {}
-    """The host of each Compose service or replica; by default node-1. With a list of hosts, replicas are
-    spread round-robin."""
+    """The host of each Compose service or replica; by default node-1. Replicas are spread round-robin over a
+    list."""
     idle: tuple[str, ...] = ()
-    """Compose services that start without their own program, even if they have a profile, so that `exec` can
-    run tests there."""
+    """Compose services that start without their program, even if they have a profile, so that `exec` can run
+    tests there."""
     restart_on_failure: tuple[str, ...] = ()
-    """Compose services that get `restart: on-failure` unless they have a restart policy. This stands in for
-    an operator who starts them again, and a pass names those that needed it."""
+    """Compose services that get `restart: on-failure` unless they have a restart policy, in place of an
+    operator. A pass names those that needed it."""
     variables: dict[str, tuple[str | int | float | bool, ...]] = {}
-    """Values for the variables of the Compose file, from which the seed chooses."""
+    """Values for the Compose file's variables, from which the seed chooses."""
     data: dict[str, Folders] = {}
-    """The data folders of each Compose service."""
+    """Each Compose service's data folders."""
     installed: bool | None = None
-    """Whether the files of the first start reach the disk before the first fault. By default, they do only
-    with `chaos`, in seven of eight seeds."""
+    """Whether the files of the first start reach the disk before the first fault. If unset, they do only with
+    `chaos`, in seven of eight seeds."""
     networks: dict[str, ScenarioNetwork] = {}
-    """The networks that exist before the timeline starts."""
+    """These exist before the timeline starts."""
     containers: dict[str, ScenarioContainer] = {}
-    """The containers that run before the timeline starts."""
+    """These exist before the timeline starts."""
     services: dict[str, ScenarioService] = {}
-    """The services that run before the timeline starts."""
+    """These exist before the timeline starts."""
     setup: tuple[ScenarioSetup, ...] = ()
     """Commands that run once all containers are up."""
     traffic: tuple[ScenarioTraffic, ...] = ()
-    """Requests and workloads that run during the whole timeline."""
+    """Requests and workloads during the whole timeline."""
     watch: dict[str, ScenarioWatch] = {}
-    """Commands whose answers give containers their roles, as in `role=master`."""
+    """Commands whose answers give containers roles, as in `role=master`."""
     chaos: tuple[ScenarioChaos, ...] = ()
-    """Random faults, which the seed adds to the timeline."""
+    """Random faults, added to the timeline."""
     timeline: tuple[AnyStep, ...] = ()
-    """The actions, faults and expectations."""
+    """Actions, faults and expectations."""
     finding: SavedFinding | None = None
     """A finding to check again. The timeline then holds only the test command."""
     judge: tuple[ScenarioRule, ...] = ()
-    """Rules for the output of containers, which are checked at the end."""
+    """Rules for the containers' output, checked at the end."""
     invariants: tuple[str, ...] = ()
-    """The invariants of Shoal's swarm to check; by default all that `shoal scenario list-invariants`
-    lists."""
+    """The swarm invariants to check; by default all of `shoal scenario list-invariants`."""
     lasts: Seconds = seconds(0.0)
-    """The duration of the timeline. With 0s, it ends once all steps and faults are over."""
+    """The timeline's duration. With 0s, it ends after all steps and faults."""
     recovery: Seconds = seconds(15.0)
-    """How soon after the last fault all hosts must be up to date with etcd, and the containers of each
-    overlay must reach each other. If a host stays down, Shoal adds the duration of its lease."""
+    """How soon after the last fault all hosts must be up to date with etcd, and each overlay's containers
+    must reach each other. A host that stays down adds its lease time."""
     settle: Seconds | None = None
-    """How long your system gets to recover after the timeline. The default is 30s, or a longer `settle` of a
-    `traffic` entry."""
+    """How long your system gets to recover after the timeline; by default 30s, or a longer `settle` in
+    `traffic`."""
     may_crash: Allowance = False
     """The containers or services (true means all) that may die from a signal, or exit with an error that no
     fault explains."""
     may_exit: Allowance = True
     """The containers or services that may exit because of a fault, if they come back."""
     may_panic: Allowance | None = None
-    """The containers or services for which `may_exit` also covers a panic, a failed assertion or an uncaught
-    exception. The default is false under the common recipe of `chaos`, and true otherwise."""
+    """The containers for which `may_exit` also covers a panic, a failed assertion or an uncaught exception.
+    If unset, it is false in the common recipe's seeds without disk errors, and otherwise true."""
     may_stay_down: Allowance = False
     """The containers or services that need not be up and healthy after the faults."""
     accept: tuple[str, ...] = ()
-    """The ids of known failures, which do not fail a run. The option `--accept` adds to them."""
+    """The ids of known failures, which do not fail a run. `--accept` adds more."""
     spare: tuple[str, ...] = ()
-    """The crash points that sweeps leave out, such as `after create /data/pid`, and the ids of the random
-    faults that do not happen. Shoal adds to them when it plays a seed again after an accepted failure."""
+    """Crash points that sweeps omit, such as `after create /data/pid`, and ids of random faults to omit.
+    Shoal adds to them when it repeats a seed after an accepted failure."""
     settings: dict[str, str] = {}
-    """Settings of all hosts, as strings: `{lease_s: "3"}`. `python -m shoal.node --help` lists them."""
+    """Settings of all hosts, such as `{lease_s: "3"}`. `python -m shoal.node --help` lists them."""
 
     @property
     def compose_files(self) -> tuple[Path, ...]:

@@ -16,39 +16,37 @@ _PATH_STEP = re.compile(r"\.(?P<field>[^.\[\]]+)|\[(?P<index>[0-9]{1,6})\]")
 
 
 class ScenarioCommand(Struct, frozen=True, kw_only=True):
-    """The command that performs a workload operation, or with `system: http` its request."""
+    """The command of a workload's operation or, with `system: http`, its request."""
 
     command: tuple[str, ...] | str = ()
     """The program and its arguments, or a statement for `client`. Shoal fills in `{value}`, `{old}`, `{key}`
     and `{client}`."""
     ok: Answers = ""
-    """This pattern in the output confirms the operation, if the exit code is 0. A request can also list HTTP
-    statuses; by default, any from 200 to 299 confirms it."""
+    """This output pattern confirms the operation, if the exit code is 0. A request can also list HTTP
+    statuses; by default 200 to 299."""
     failed: Answers = ""
-    """This pattern in the output, or one of these HTTP statuses, means that the operation had no effect."""
+    """This output pattern, or one of these HTTP statuses, means that the operation had no effect."""
     values: str = ""
     """Each match in a read's output, or its group, is one value. Without a match, the read is empty if the
     output is blank or matches `ok`."""
     get: str | None = None
-    """The path and the query of a GET request, such as `/kvs/{key}`."""
+    """The path and query of a request with this method, such as `/kvs/{key}`."""
     put: str | None = None
-    """The same for a PUT request."""
+    """The path and query of a request with this method, such as `/kvs/{key}`."""
     post: str | None = None
-    """The same for a POST request."""
+    """The path and query of a request with this method, such as `/kvs/{key}`."""
     patch: str | None = None
-    """The same for a PATCH request."""
+    """The path and query of a request with this method, such as `/kvs/{key}`."""
     headers: dict[str, str] | None = None
-    """The headers of the request."""
+    """The request's headers."""
     json: dict[str, Any] | None = None
-    """The body of the request as a JSON object, such as `{value: "{value}"}`."""
+    """The request's body as JSON, such as `{value: "{value}"}`."""
     body: str | None = None
-    """The body of the request as text, in place of `json`."""
+    """The body as text, in place of `json`."""
     value: str | None = None
-    """Where the value lies in the JSON answer to a read, such as `$.value`; by default it is the whole
-    body."""
+    """Where a read's JSON answer has the value, such as `$.value`; by default the whole body."""
     absent: Answers | None = None
-    """The HTTP statuses, or the pattern in the body, with which a read says that the key has no value; by
-    default 404."""
+    """The HTTP statuses, or the pattern in the body, for a key without a value; by default 404."""
 
     @property
     def command_words(self) -> tuple[str, ...]:
@@ -72,14 +70,14 @@ class ScenarioCommand(Struct, frozen=True, kw_only=True):
 
 
 class ScenarioCarry(Struct, frozen=True, kw_only=True):
-    """Where the token lies that each client of an HTTP store carries from an answer to its next request."""
+    """The token that each HTTP client carries from an answer to its next request."""
 
     field: str = ""
-    """The field of the JSON bodies that holds the token. A GET request gets such a body, too."""
+    """Its field in the JSON bodies. A GET request gets such a body, too."""
     header: str = ""
-    """The header that holds the token, in place of `field`."""
+    """Its header, in place of `field`."""
     first: Any = None
-    """The token of a client that has had no answer yet; by default null, or no header."""
+    """The token before the first answer; by default null, or no header."""
 
 
 def statuses_in(answers: Answers | None) -> tuple[int, ...]:

@@ -19,17 +19,17 @@ class ScenarioRule(Struct, frozen=True, kw_only=True):
     """A rule for the output of containers, with either `printed` or `model`."""
 
     printed: str = ""
-    """A regular expression. If it has a group, each distinct match of the group is counted separately."""
+    """A regular expression. Each distinct match of its group, if any, is counted separately."""
     at_most: int | None = None
-    """At most this many containers may print a match."""
+    """The limits for how many containers print a match."""
     at_least: int | None = None
-    """At least this many containers must print a match."""
+    """The limits for how many containers print a match."""
     counted: Literal["containers", "lines"] = "containers"
-    """Whether `at_most` and `at_least` count containers or matching lines."""
+    """What `at_most` and `at_least` count."""
     model: ModelName = ""
-    """The data type for which the history that your clients print must be linearizable, or `causal`."""
+    """The data type for which your clients' printed history must be linearizable, or `causal`."""
     containers: tuple[str, ...] = ()
-    """The containers whose output is judged; by default all."""
+    """The containers to judge; by default all."""
 
 
 def describe_rule(rule: ScenarioRule) -> str:

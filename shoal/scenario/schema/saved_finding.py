@@ -21,16 +21,16 @@ class SavedFinding(Struct, frozen=True, kw_only=True):
     """A finding of `shoal try`. The scenario fails if the experiments and their controls confirm it again."""
 
     kind: str
-    """The kind of the finding, such as `unsafe-retry`. With `fails`, any failure of the tests counts."""
+    """Its kind, such as `unsafe-retry`, or `fails` for any failure of the tests."""
     service: str
-    """The service that is at fault."""
+    """The service at fault."""
     callee: str = ""
     """The service that it calls, if the finding concerns one link."""
     experiments: tuple[str, ...] = ()
-    """The names of the experiments, in the order in which they run."""
+    """The experiments' names, in running order."""
     tests_service: str = ""
-    """The service in which the tests run, as with `--in`."""
+    """The service in which the tests run (`--in`)."""
     test_report: str = ""
-    """The JUnit file that the tests write, as with `--test-report`."""
+    """The JUnit file that the tests write (`--test-report`)."""
     outage: Seconds = seconds(OUTAGE_S)
-    """The length of a long outage, as with `--outage`."""
+    """The length of a long outage (`--outage`)."""

@@ -15,30 +15,30 @@ class HealthCheck(Struct, frozen=True, kw_only=True):
     check."""
 
     test: str
-    """A command for the container's shell. Exit code 0 means healthy."""
+    """A shell command. Exit code 0 means healthy."""
     interval: Seconds = seconds(30.0)
-    """The time between two checks."""
+    """The time between checks."""
     timeout: Seconds = seconds(30.0)
-    """A check that takes longer than this counts as failed."""
+    """A slower check fails."""
     retries: int = 3
-    """After this many failures in a row, the task is unhealthy."""
+    """This many failures in a row make the task unhealthy."""
     start_period: Seconds = seconds(0.0)
-    """Failed checks do not count for this long after a start."""
+    """Failures do not count for this long after a start."""
 
 
 class UpdateConfig(Struct, frozen=True, kw_only=True):
     """The `--update-*` options of a service."""
 
     parallelism: int = 1
-    """How many tasks are replaced at a time; 0 means all."""
+    """How many tasks are replaced at once; 0 means all."""
     delay: Seconds = seconds(0.0)
-    """The pause between two batches of replaced tasks."""
+    """The pause between batches."""
     monitor: Seconds = seconds(5.0)
-    """A new task that ends within this time counts as a failure of the update."""
+    """A new task that ends within this time has failed."""
     failure_action: Literal["pause", "continue", "rollback"] = "pause"
     """What happens when the update fails."""
     max_failure_ratio: float = 0.0
-    """The fraction of tasks that may fail before the whole update counts as failed."""
+    """The fraction of tasks that may fail before the update fails."""
     order: Literal["stop-first", "start-first"] = "stop-first"
     """Whether the old task stops before or after its replacement starts."""
 
@@ -47,38 +47,38 @@ class RestartPolicy(Struct, frozen=True, kw_only=True):
     """The `--restart-*` options of a service."""
 
     condition: Literal["any", "on-failure", "none"] = "any"
-    """Whether a task is replaced after any exit, only after a failure, or never."""
+    """After which exits a task is replaced."""
     delay: Seconds = seconds(5.0)
-    """The time before a task that has exited is replaced."""
+    """The time from the exit to the replacement."""
     max_attempts: int = 0
     """How often a task may be replaced; 0 is no limit."""
     window: Seconds = seconds(0.0)
-    """Only restart attempts within this period count towards `max_attempts`. With 0s, all attempts count."""
+    """Only attempts within this period count towards `max_attempts`; with 0s, all count."""
 
 
 class ScenarioService(ContainerOrServiceSpec, frozen=True, kw_only=True):
     """A swarm service, as `docker service create` makes it."""
 
     mode: Literal["replicated", "global"] = "replicated"
-    """Whether the service has `replicas` tasks, or one task on each host."""
+    """A global service has one task on each host."""
     replicas: int | None = None
-    """The number of tasks to run. The default is 1."""
+    """The number of tasks; by default 1."""
     constraints: tuple[str, ...] = ()
     """Placement constraints, such as "node.role==worker" or "node.labels.zone!=a"."""
     max_replicas_per_node: int = 0
-    """The most tasks on one host; 0 is no limit."""
+    """The most tasks per host; 0 is no limit."""
     healthcheck: HealthCheck | None = None
-    """The command that decides whether a task is healthy."""
+    """Decides whether a task is healthy."""
     update_config: UpdateConfig | None = None
-    """How an update replaces tasks."""
+    """How an update, or a rollback, replaces tasks."""
     rollback_config: UpdateConfig | None = None
-    """How a rollback replaces tasks."""
+    """How an update, or a rollback, replaces tasks."""
     restart_policy: RestartPolicy | None = None
-    """When a task that has exited is replaced."""
+    """When an exited task is replaced."""
     secrets: dict[str, str] = msgspec.field(default_factory=dict)
-    """The content of each secret, which tasks read from /run/secrets/NAME. The first service that names a
-    secret creates it."""
+    """Each secret's content, which tasks read from /run/secrets/NAME. The first service that names a secret
+    creates it."""
     endpoint_mode: Literal["vip", "dnsrr"] = "vip"
-    """Whether the service's name resolves to a virtual address, or to the addresses of all tasks."""
+    """Whether the service's name resolves to all tasks' addresses, or to a virtual address."""
     stop_grace_period: Seconds = seconds(10.0)
-    """The time from a task's stop signal until it is killed."""
+    """The time from a task's stop signal to its kill."""

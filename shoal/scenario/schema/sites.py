@@ -14,37 +14,37 @@ Hosts: TypeAlias = int | tuple[str, ...]
 
 
 class ScenarioSite(Struct, frozen=True, kw_only=True):
-    """A site whose row in the table of round trips has another name."""
+    """A site that has another name in `round_trips`."""
 
     hosts: Hosts
-    """The number of its hosts, or their names."""
+    """The number or names of its hosts."""
     region: str = ""
-    """The name of its row and column in `round_trips`; by default the site's name."""
+    """Its row and column in `round_trips`; by default the site's name."""
 
 
 class ScenarioLink(Struct, frozen=True, kw_only=True):
-    """Sets properties of the links between sites. Without `between`, `from` and `to`, it sets all links."""
+    """Sets properties of links between sites. Without `between`, `from` and `to`, it sets all links."""
 
     between: tuple[str, ...] = ()
-    """The two sites of the link. The entry sets both directions."""
+    """Selects both directions between two sites."""
     source: str = msgspec.field(name="from", default="")
-    """The entry sets only the directions that leave this site."""
+    """Selects only the directions from, or to, this site."""
     to: str = ""
-    """The entry sets only the directions that lead to this site."""
+    """Selects only the directions from, or to, this site."""
     round_trip: Seconds | None = None
-    """The time there and back, at most 1s. Each direction gets half of it."""
+    """The time there and back, at most 1s. Each direction gets half."""
     delay: Seconds | None = None
     """The time in one direction, in place of `round_trip`."""
     jitter: Seconds | None = None
-    """The delay of each direction varies by up to this time, up and down."""
+    """Each direction's delay varies by up to this time, up and down."""
     loss: str | float | None = None
-    """The packets that each direction loses, as in `0.1%` or `0.001`."""
+    """Each direction's packet loss, as in `0.1%` or `0.001`."""
     bandwidth: str | float | None = None
-    """The rate of each direction, as in `50mbit`, which all hosts share. With 0, it has no limit."""
+    """Each direction's rate, which all hosts share, as in `50mbit`; 0 is no limit."""
     queue: str | int | None = None
-    """The bytes that can wait for the bandwidth, as in `256kb`. By default, those of one round trip."""
+    """The bytes that can wait for the bandwidth, as in `256kb`; by default those of one round trip."""
     mtu: int | None = None
-    """Longer packets are lost, without an error message. With 0, there is no limit."""
+    """Longer packets are lost silently; 0 is no limit."""
 
 
 def hosts_of(site: Hosts | ScenarioSite) -> Hosts:

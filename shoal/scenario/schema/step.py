@@ -16,10 +16,10 @@ class Step(Struct, tag_field="do", frozen=True, kw_only=True):
     """The base of all timeline steps. ``at`` is the time since the start."""
 
     at: Seconds
-    """When the step happens, counted from the start of the timeline."""
+    """The step's time since the start of the timeline."""
     id: str = ""
-    """A name for `heal` to refer to; by default `step-0`, `step-1` and so on. `shoal chaos list` omits names
-    that begin with "hidden"."""
+    """A name for `heal`; by default `step-0`, `step-1` and so on. `shoal chaos list` omits names that begin
+    with "hidden"."""
 
 
 def with_default_id(step: Step, number: int) -> Step:
@@ -55,25 +55,25 @@ class FaultStep(Step, frozen=True, kw_only=True):
     """Overrides the description of its effect."""
 
     lasts: Seconds = msgspec.field(name="for")
-    """The fault ends after this time, unless `heal` ends it earlier."""
+    """The fault's duration, unless `heal` ends it earlier."""
     on: tuple[str, ...] = ()
-    """The hosts that have the fault; by default all hosts."""
+    """The hosts that have the fault; by default all."""
     peers: tuple[str, ...] = ()
-    """Only traffic with these hosts is affected."""
+    """Selects traffic with these hosts."""
     direction: Direction = Direction.BOTH
-    """Whether the fault affects what a host receives, what it sends, or both."""
+    """Selects what a host receives, what it sends, or both."""
     planes: tuple[Plane, ...] = ()
-    """The kinds of traffic that the fault affects. The default depends on the fault."""
+    """Selects kinds of traffic. The default depends on the fault."""
     networks: tuple[str, ...] = ()
-    """Only traffic of these networks is affected."""
+    """Selects traffic of these networks."""
     containers: tuple[str, ...] = ()
-    """Limits the fault to these containers, including their traffic within a host."""
+    """Selects these containers, including their traffic within a host."""
     to: tuple[str, ...] = ()
-    """Limits the fault to packets between `containers` and these containers."""
+    """Selects packets between `containers` and these containers."""
     protocols: tuple[IpProtocol, ...] = ()
-    """Only packets of these protocols are affected."""
+    """Selects packets of these protocols."""
     ports: tuple[int, ...] = ()
-    """Only packets with one of these TCP or UDP ports at either end are affected."""
+    """Selects packets with one of these TCP or UDP ports at either end."""
 
     @property
     def selects_packets(self) -> bool:

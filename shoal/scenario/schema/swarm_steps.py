@@ -16,7 +16,7 @@ class SwarmStep(Step, frozen=True, kw_only=True):
     on: str = ""
     """The manager that gets the command; by default the first that answers."""
     fails: str = ""
-    """The command must fail with an error that contains this text. By default, it must succeed."""
+    """The command must fail with this text in its error. By default, it must succeed."""
 
 
 class CreateServiceStep(SwarmStep, tag="create-service", frozen=True, kw_only=True):
@@ -34,15 +34,15 @@ class UpdateServiceStep(SwarmStep, tag="update-service", frozen=True, kw_only=Tr
     service: str
     """The service to update."""
     image: str = ""
-    """The service's new image."""
+    """The new image."""
     command: tuple[str, ...] = ()
-    """The service's new command."""
+    """The new command."""
     environment: dict[str, str] = msgspec.field(default_factory=dict)
-    """The environment variables to add or change."""
+    """The variables to add or change."""
     constraints: tuple[str, ...] | None = None
     """Replaces all placement constraints."""
     healthcheck: HealthCheck | None = None
-    """The service's new health check."""
+    """The new health check."""
     force: bool = False
     """Replaces all tasks, even if nothing has changed."""
 
@@ -78,7 +78,7 @@ class UpdateNodeStep(SwarmStep, tag="update-node", frozen=True, kw_only=True):
     availability: Literal["active", "pause", "drain"] | None = None
     """With `pause`, the host gets no new tasks. `drain` also moves its tasks away."""
     role: Literal["manager", "worker"] | None = None
-    """The host's new role in the swarm."""
+    """The host's new role."""
     labels: dict[str, str | None] = msgspec.field(default_factory=dict)
     """The labels to add or change; null removes a label."""
 
