@@ -34,7 +34,7 @@ demo: runtime ## take the guided tour; with a pause after each part: make demo A
 dist: runtime ## build the wheel and the source archive of the last commit into dist/, with their checksums
 	@sh requirements/dist.sh
 
-test: dev ## run the ordinary tests, in about five minutes and without a network; only some: make test ARGS="tests/node/wire -k vxlan"
+test: dev ## run the ordinary tests, in about ten minutes and without a network; only some: make test ARGS="tests/node/wire -k vxlan"
 ifdef ARGS
 	@$(PYTHON_HERE) -m pytest $(OUR_TESTS) $(ARGS)
 else

@@ -105,3 +105,13 @@ def test_one_place_words_the_advice_that_the_console_cannot_follow() -> None:
     }
     found |= {str(path) for path in ROOT.glob("labs/*/text.md") if "sudo " in path.read_text()}
     assert found == {"shoal/linux/root_advice.py", "shoal/advice/packages.py"}, "use one of these two"
+
+
+def test_messages_name_pages_by_their_installed_path() -> None:
+    """Outside a clone, "docs/..." leads nowhere."""
+    files = [path for top in ("shoal", "node", "kvstore") for path in (ROOT / top).rglob("*.py")]
+    texts = [text for path in files for text in spoken(ast.parse(path.read_text()))]
+    assert [text for text in texts if re.search(r"\b(docs|deploy)/\S+\.md", text)] == [], "use manual_page"
+    pages = {text for text in texts if re.fullmatch(r"(reference|guides)/\S+\.md", text)}
+    assert len(pages) >= 8
+    assert [page for page in pages if not (ROOT / "docs" / page).is_file()] == []

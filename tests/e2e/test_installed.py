@@ -5,6 +5,7 @@ Students of distributed systems call their file node.py. It must not matter to S
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 import sysconfig
@@ -94,7 +95,11 @@ def test_the_command_works_beside_a_node_module(installed: Installed) -> None:
 
 @pytest.mark.long
 def test_the_tour_works(installed: Installed) -> None:
-    assert "checks passed" in installed.run("shoal", "demo")
+    said = installed.run("shoal", "demo")
+    assert "checks passed" in said
+    paths = re.findall(r"\S+\.(?:md|py)\b", said)
+    assert len(paths) >= 2
+    assert [path for path in paths if not (installed.folder / path).is_file()] == []
 
 
 @pytest.mark.long
@@ -130,3 +135,17 @@ def test_its_autograder_has_the_locked_versions(installed: Installed) -> None:
     with zipfile.ZipFile(installed.folder / "grader.zip") as archive:
         assert archive.read("requirements.txt") == (ROOT / "requirements/runtime.lock").read_bytes()
         assert "shoal/node/config.py" in archive.namelist()
+
+
+@pytest.mark.long
+def test_the_help_names_a_manual_that_lacks_only_the_tests_and_the_compose_file(installed: Installed) -> None:
+    places = dict(re.findall(r"(?m)^  (Manual|Examples): +(.*)$", installed.run("shoal", "--help")))
+    assert Path(places["Examples"], "partition.yaml").is_file()
+    manual = Path(places["Manual"]).parent
+    assert not manual.is_relative_to(ROOT)
+    pages = [page for page in manual.rglob("*.md") if page.parent.name != "contributing"]
+    assert len(pages) > 40
+    pages += [manual.parent / "README.md", *manual.parent.glob("examples/**/*.md")]
+    links = [(page, link) for page in pages for link in re.findall(r"\]\(([^)#:\s]+)[#)]", page.read_text())]
+    missing = {(page.parent / link).resolve() for page, link in links if not (page.parent / link).exists()}
+    assert {path.relative_to(manual.parent).parts[0] for path in missing} <= {"tests", "compose.yaml"}

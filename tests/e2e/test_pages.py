@@ -25,6 +25,7 @@ from shoal.cluster.processes import port_bind_error
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE, prepare_builtin_images
 from tests.checks.markdown import text_at
 from tests.e2e.side_by_side import Environment, check_order, side_by_side
+from tests.support.readme import KV_PAGE
 from tests.support.session import NEEDS_ROOT, need_command
 
 ROOT = Path(__file__).parents[2]
@@ -36,7 +37,7 @@ TOUR = "shoal demo --step"
 COLUMNS, ROWS = 80, 24
 TEACHING = "docs/reference/course/teaching.md"
 SERVICES = "docs/reference/cluster/services.md"
-README = f"README.md {SERVICES}#update-without-losing-a-request {TEACHING}#grade-a-class"
+README = f"README.md {KV_PAGE} {SERVICES}#update-without-losing-a-request {TEACHING}#grade-a-class"
 FIRST_STEPS = (TOUR, README)
 """They must work for an ordinary user, with only the README's packages."""
 ALONE = ("bash", "-ec") if os.geteuid() else ("unshare", "--net", "bash", "-ec")
@@ -55,6 +56,8 @@ SEEN = {
         "$ shoal up -d",
     ),
     README: (
+        "HTTP/1.1 200 OK",
+        "Resumed cluster default",
         "stored\nred\n",
         "Cut node-1 | node-2",
         "stored\nblue\nred\n",

@@ -6,6 +6,8 @@ import re
 from pathlib import Path
 
 README = Path(__file__).resolve().parents[2] / "README.md"
+KV_PAGE = "examples/own-program/README.md"
+"""The example with a program of the user's, which every kind of cluster must run as printed."""
 
 
 def packages(page: Path = README, manager: str = "apt") -> list[str]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+import sys
 import time
 from pathlib import Path
 from typing import Any
@@ -83,7 +85,8 @@ from shoal.web.address import serve_live_page_on_demand
     multiple=True,
     metavar="SETTING=VALUE",
     callback=lambda _context, _option, texts: _parse_settings(texts),
-    help="Change a setting of all hosts, such as log_level=debug. Can be repeated.",
+    help="Change a setting of all hosts, such as log_level=debug. Can be repeated. "
+    f"To list the settings: {shlex.quote(sys.executable)} -m shoal.node --help",
 )
 @click.option(
     "--no-internet",

@@ -70,7 +70,8 @@ def solution_files(
         texts = {path.name: read_text(path) for path in paths if path.is_file()}
     if not texts:
         raise LabError(
-            f"{folder} has no files in {SOLUTION}/: Shoal's own solutions are only in its repository"
+            f"{folder} has no files in {SOLUTION}/: Shoal's own solutions are only in "
+            "its source archive and its repository"
         )
     texts = {name: file.fill_placeholders(text, seed) for name, text in texts.items()}
     texts.setdefault(

@@ -53,7 +53,7 @@ def test_every_command_stands_under_one_heading() -> None:
     ]
     assert "Commands" not in sections
     listed = [name for names in sections.values() for name in names]
-    for row in text.partition("More commands")[2].splitlines()[1:]:
+    for row in text.partition("More commands")[2].partition("\n\n")[0].splitlines()[1:]:
         listed += row.rpartition("  ")[2].split(", ")
     assert sorted(listed) == sorted(shoal.list_commands(click.Context(shoal)))
 

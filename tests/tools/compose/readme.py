@@ -16,6 +16,7 @@ from shoal.guest.kernel.build import Progress, find_or_build_kernel
 from tests.e2e import gallery_images
 from tests.node.images import originals
 from tests.node.images.making import Made
+from tests.support.readme import KV_PAGE
 from tests.tools.compose.cluster import UP
 from tests.tools.compose.images import ROOT, SERVICES
 from tests.tools.compose.terminal import Console, block_of
@@ -43,7 +44,7 @@ class TestMine:
 """
 
 
-def _typed(*words: str, page: str = "README.md") -> str:
+def _typed(*words: str, page: str = KV_PAGE) -> str:
     """The blocks of a page that have these words, for a shell that goes on after a failure."""
     return f"set +e\n{EXPORT}{''.join(block_of(page, each) for each in words)}echo code $?"
 
@@ -59,7 +60,9 @@ def runs_a_cluster(console: Console) -> str:
     console.outside.run(f"docker compose stop; {UP}")
     console.soon(_typed("color green"), '"docker compose stop"', "(?m)^green$")
     console.outside.shows("test -s run.html; docker compose exec --index 2 node docker ps", "kv-2")
-    return '"Run a cluster" works on the hosts of Compose, beside a foreign .venv'
+    service = _typed("docker service create", page="README.md")
+    console.shows(f"{service}; docker service rm web", "HTTP/1.1 200 OK")
+    return "kv.py and the README's service work on the hosts of Compose, beside a foreign .venv"
 
 
 def runs_the_users_python(console: Console) -> str:
@@ -76,7 +79,7 @@ def runs_the_users_python(console: Console) -> str:
 
 
 def finds_three_bugs(console: Console) -> str:
-    for page in sorted(EXAMPLES.glob("*/README.md")):
+    for page in sorted(set(EXAMPLES.glob("*/README.md")) - {ROOT / KV_PAGE}):
         (command,) = re.findall(r"Run `(.*?)` in this folder", page.read_text())
         console.shows(f"cd examples/{page.parent.name}; ! {command}", "AssertionError", "= 1 failed")
     return "pytest finds the bugs of the election, the queue and the shop"
@@ -112,7 +115,7 @@ def advises_what_works(console: Console) -> str:
 
 def tries_and_plays(console: Console) -> str:
     console.shows(
-        f"cd examples/buggy-shop\n{_typed('shoal try')}",
+        "cd examples/buggy-shop\n" + _typed("shoal try", page="README.md"),
         *(
             "web repeats EVAL",
             "worker does not call redis again",
@@ -146,7 +149,7 @@ def replays_a_saved_image(console: Console) -> str:
 
 
 def starts_labs(console: Console) -> str:
-    console.shows(_typed("shoal lab start", "shoal lab check"), r": 0 of \d points")
+    console.shows(_typed("shoal lab start", "shoal lab check", page="README.md"), r": 0 of \d points")
     for options in ("", "--live"):
         console.shows(f"shoal lab start 1 --as student {options}", '"shoal down && shoal up -d" returns')
         console.shows("cd lab-01-pieces; ! shoal lab check", r": 0 of \d points")

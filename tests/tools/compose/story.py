@@ -11,6 +11,7 @@ import shlex
 from shoal.course.loading.load import find
 from shoal.course.students import derive_student_seed
 from shoal.course.teacher.verify import solution_files
+from tests.support.readme import KV_PAGE
 from tests.tools.compose.terminal import Terminal, block_of
 
 STUDENT = "Ada Lovelace"
@@ -45,14 +46,14 @@ def uses_the_drivers_between_hosts(terminal: Terminal) -> str:
 
 
 def finds_the_bug_of_the_readme(terminal: Terminal) -> str:
-    start = block_of("README.md", "kv.py serve")
+    start = block_of(KV_PAGE, "kv.py serve")
     launched = start[start.index("eval") :]  # the lines before it launch a cluster
     terminal.shows(
-        launched + block_of("README.md", "shoal chaos partition"),
+        launched + block_of(KV_PAGE, "shoal chaos partition"),
         *("stored\nred\n", "stored\nblue\nred\n", "underlay_fault", "Healed 1 fault.\nred\n"),
     )
     terminal.shows("shoal ps", "kv-1", "kv-2", "kv-3")
-    return "the README's kv.py disagrees after a partition"
+    return "the example's kv.py disagrees after a partition"
 
 
 def kills_a_host(terminal: Terminal) -> str:

@@ -16,6 +16,7 @@ from shoal.course.loading.load import find
 from shoal.course.students import derive_student_seed
 from shoal.course.teacher.verify import solution_files
 from shoal.node.edge.tls.x509 import CertificateSubject
+from tests.support.readme import KV_PAGE
 from tests.tools.compose.images import ROOT
 from tests.tools.compose.project import Failed, Project
 from tests.tools.compose.terminal import block_of
@@ -177,14 +178,12 @@ def runs_the_readme(project: Project) -> str:
     """The first example starts a cluster of its own. It has `shoal chaos`, `shoal play` and `shoal sim`."""
     inside(project, "shoal down")
     shows(project, project.shell("! docker --context shoal-2 ps"), 'cluster "default" is not running')
-    blocks = (
-        block_of("README.md", words) for words in ("kv.py serve", "shoal chaos partition", "shoal play")
-    )
+    blocks = (block_of(KV_PAGE, words) for words in ("kv.py serve", "shoal chaos partition", "shoal play"))
     said = inside(project, "".join(blocks))
     shows(project, said, *map(re.escape, README_PRINTS), r"http://127\.0\.0\.1:8801/")
     is_the_users(project, "run.html")
     shows(project, project.shell("docker --context shoal-2 ps"), "kv-2")
-    return "the README's first example, with shoal chaos and shoal play; the report is in the user's folder"
+    return "the example kv.py, with shoal chaos and shoal play; the report is in the user's folder"
 
 
 def teaches(project: Project) -> str:

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from tests.support.debian import Say
 from tests.support.minimal_debian import CHECKOUT, Installation
+from tests.support.readme import KV_PAGE
 from tests.tools.compose.terminal import block_of
 from tests.tools.compose.whole import README_PRINTS
 from tests.tools.stock import machine, seeds
@@ -55,7 +56,7 @@ class Systems:
 
 
 def _runs_a_cluster(systems: Systems) -> bool:
-    script = "".join(block_of("README.md", words) for words in README_BLOCKS)
+    script = "".join(block_of(KV_PAGE, words) for words in README_BLOCKS)
     return systems.prints(script, (*README_PRINTS, "stored\ngreen\n"))
 
 
