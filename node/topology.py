@@ -16,6 +16,7 @@ SITE_LABEL = "site"
 REAL_MACHINE = "your machine"
 """The name by which a fault selects the user's machine as a peer. No host can have it."""
 SITES_MAX = 64
+"""Each node's settings, and the file of the shared queues, grow with the square of the number of sites."""
 SITE_NAME = re.compile(r"[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}")
 DELAY_S_MAX = 0.5
 """The longest delay in one direction. A lease of 3 seconds must survive a renewal over the link."""

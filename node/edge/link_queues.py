@@ -19,6 +19,7 @@ from ..topology import SITES_MAX
 FILE_NAME = "link-queues"
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 _HEADER_BYTES = 64
+"""Room for the boot id. A multiple of 8, so that the times after it are aligned."""
 _FILE_BYTES = _HEADER_BYTES + 8 * SITES_MAX * SITES_MAX
 
 

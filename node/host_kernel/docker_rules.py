@@ -1,5 +1,8 @@
 """States a host's firewall (node/drivers/firewall.py) as the iptables rules that Docker 28 makes for it.
 
+Fewer rules could filter the same packets. But a program on the host network lists Docker's chains, and adds
+its own rules to them, as to DOCKER-USER. So the names of the chains and the order of the rules are Docker's.
+
 The script swarm/host-views of `make differential` compares them with those of a real engine.
 """
 
@@ -56,6 +59,7 @@ _ALWAYS = (
     _filter(FORWARD, STAGE_1),
     _filter(FORWARD, "DOCKER-BRIDGE"),
     _nat("PREROUTING", "DOCKER", is_to_host=True),
+    # The host's own connections to 127.0.0.1 are left to docker-proxy.
     _nat("OUTPUT", "DOCKER", destination=NOT + "127.0.0.0/8", is_to_host=True),
 )
 
@@ -121,6 +125,7 @@ def _bridge_rules(bridge: str, settings: BridgeFirewallSettings) -> Iterator[Rul
         yield _filter("DOCKER", "ACCEPT", incoming=NOT + bridge, outgoing=bridge)
     else:
         yield _filter("DOCKER", "DROP", incoming=NOT + bridge, outgoing=bridge, drop=DropReason.NOT_PUBLISHED)
+    # Two stages need two rules for each bridge, where a single chain would need one for each pair of bridges.
     yield _filter(STAGE_1, STAGE_2, incoming=bridge, outgoing=NOT + bridge)
     yield _filter(STAGE_2, "DROP", outgoing=bridge, goes_first=True, drop=DropReason.ISOLATED_NETWORKS)
 
@@ -128,7 +133,7 @@ def _bridge_rules(bridge: str, settings: BridgeFirewallSettings) -> Iterator[Rul
 def _masquerade_rules(bridge: str, settings: BridgeFirewallSettings, subnet: str) -> Iterator[Rule]:
     if not settings.masquerade:
         return
-    yield _nat("DOCKER", "RETURN", incoming=bridge, goes_first=True)
+    yield _nat("DOCKER", "RETURN", incoming=bridge, goes_first=True)  # its containers use docker-proxy
     if settings.mode != ROUTED:
         rule = _nat("POSTROUTING", "MASQUERADE", source=subnet, outgoing=NOT + bridge, goes_first=True)
         yield rule._replace(target="SNAT", to=(settings.snat_address, 0)) if settings.snat_address else rule
@@ -141,6 +146,7 @@ def _container_port_rules(
     if settings.mode != NAT_UNPROTECTED:
         rule = _filter("DOCKER", "ACCEPT", destination=address, incoming=NOT + bridge, outgoing=bridge)
         yield rule._replace(protocol=protocol, destination_port=serving[1], goes_first=True)
+    # The table raw comes before DNAT, so only packets that name the container's own address are dropped.
     if settings.mode == NAT:
         for interface in settings.trusted:
             yield _raw("ACCEPT", destination=address, incoming=interface)
@@ -151,7 +157,7 @@ def _host_port_rules(bridge: str, protocol: int, host: End, serving: End) -> Ite
     address = format_ipv4(host[0]) if any(host[0]) else ""
     to_port = partial(Rule, destination=address, protocol=protocol, destination_port=host[1])
     yield to_port("nat", "DOCKER", "DNAT", incoming=NOT + bridge, to=serving)
-    if is_loopback(host[0]):
+    if is_loopback(host[0]):  # a neighbour on the LAN could send packets for 127.0.0.1 to this host
         yield to_port("raw", "PREROUTING", "DROP", incoming=NOT + LOOPBACK, drop=DropReason.MARTIAN)
 
 

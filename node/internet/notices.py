@@ -25,6 +25,7 @@ SIMULATED = "a simulated or graded cluster has no internet"
 INTERNAL = "all networks of this container are internal"
 MACHINE = "start the cluster with --host-port {0}, and use host.docker.internal:{0}"
 LOGGED_NAMES_MAX = 100
+"""Further names are not logged, so that a program which invents names cannot flood the log."""
 
 
 class NoInternetNotifier:

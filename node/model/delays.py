@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 NOTICEABLE_S = 0.0005
+"""A process always wakes a little late. Without this floor, every short delay would count as inexact."""
 NOTICEABLE_FRACTION = 0.01
 """Lateness changes a user's figures if its mean exceeds both NOTICEABLE_S and this part of the mean delay."""
 SAMPLE_MIN = 10

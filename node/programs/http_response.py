@@ -7,6 +7,7 @@ import re
 from ..interfaces import ProgramConnection
 
 HEAD_BYTES_MAX = 32_768
+"""A longer head counts as no response, so that a server cannot fill the node's memory."""
 _INTERIM = re.compile(r"HTTP/1\.1 1\d\d")
 _NO_RESPONSE, _CUT_SHORT = "error getting response", "connection closed prematurely"
 

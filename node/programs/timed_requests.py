@@ -25,6 +25,7 @@ LOOKUP_GRACE_S = 1.0
 """How much longer than its timeout a ping or a DNS query may wait for a name server."""
 REDIRECTS = (300, 301, 302, 303, 307, 308)
 REDIRECTS_MAX = 16
+"""Both are those of BusyBox's wget, so that a request ends alike with and without a process."""
 LINGER_S = 0.1
 """How long to let the server close first. Whoever does holds its port for a minute, and a client has few."""
 

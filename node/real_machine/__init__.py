@@ -6,6 +6,9 @@
 The stack is the kernel's wherever real programs run (node/edge/real_machine), and an emulated one elsewhere.
 It only opens connections, so nothing on the LAN can reach the real machine through it.
 
+A relay that only slept for a fault's delay would be simpler. But what a delay or a loss does to a transfer
+depends on TCP's windows and retransmissions, so only real segments give the figures that a container gets.
+
     publisher.py    opens the ports, and puts the other parts together
     ports.py        the ports that are open on the real machine, and the port on the LAN that each leads to
     station.py      carries the stack's frames, and has the host translate them

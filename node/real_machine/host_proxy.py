@@ -24,6 +24,7 @@ from ..wire.ipv4 import PROTOCOL_TCP
 from .ports import MachinePort
 
 BACKLOG = 4096
+"""Linux's default for net.core.somaxconn, and so the backlog of docker-proxy."""
 UDP_CLIENTS_MAX = 1024
 """For each port. The client that has been idle longest makes room."""
 

@@ -11,6 +11,7 @@ from ..model.address import parse_ip
 from ..stack.translation.flow import End
 
 SPARE_NUMBERS = range(65_535, 0, -1)
+"""For a port whose own number is taken. Few servers use the highest numbers, so later ports keep theirs."""
 
 Connect = Callable[[], Awaitable[ProgramConnection]]
 

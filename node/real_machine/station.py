@@ -28,6 +28,7 @@ from .ports import MachinePort, MachinePortTable
 FLOWS_MAX = 65_536
 """More than the NAT table holds. A full table forgets the flow that has been idle longest."""
 FRAGMENTED_MAX = 256
+"""A datagram's fragments follow each other closely. A full table forgets the oldest datagram."""
 SILENCE_S = 0.1
 """After so long a silence, the fast path may have opened another connection with the same ports.
 
@@ -217,7 +218,7 @@ def _flow_of(frame: bytes) -> Flow | None:
 
 
 def _is_syn(frame: bytes) -> bool:
-    flags_at = ethernet.HEADER_BYTES + 4 * (frame[14] & 0x0F) + 13
+    flags_at = ethernet.HEADER_BYTES + 4 * (frame[14] & 0x0F) + 13  # 13: the flags of TCP
     return frame[23] == PROTOCOL_TCP and len(frame) > flags_at and bool(frame[flags_at] & tcp.SYN)
 
 

@@ -1,4 +1,8 @@
-"""Decides what the links between sites do to a node's packets, and counts their traffic."""
+"""Decides what the links between sites do to a node's packets, and counts their traffic.
+
+There is no process for a link, which every packet would have to pass. Each sender applies the link itself, so
+the only state that the nodes share is the queue of a limited bandwidth (node/edge/link_queues.py).
+"""
 
 from __future__ import annotations
 
@@ -24,6 +28,7 @@ from ..topology import Link, Topology
 from ..wire.super_frame import SuperFrame, segment_count
 
 QUEUE_S_MIN = 0.05
+"""A default queue holds at least so many seconds of traffic, because a link may have no delay at all."""
 QUEUE_BYTES_MIN = 16 * 1500
 """A default queue has at least this room, because TCP sends ten segments at once when it starts."""
 

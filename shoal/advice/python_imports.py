@@ -19,6 +19,7 @@ from typing import NamedTuple
 ENTRIES_MAX = 20_000
 """How many entries of folders are listed."""
 FILE_BYTES_MAX = 1 << 20
+"""The search delays a start. Of a larger file only the beginning is read, and the result is incomplete."""
 SOURCE_SUFFIXES = (".py", ".sh")
 _IMPORT = re.compile(
     r"""(?:^|[;:'"])[ \t]*(?:from[ \t]+([\w.]+)[ \t]+import\b|import[ \t]+([\w., \t]+))"""

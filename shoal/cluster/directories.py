@@ -20,6 +20,7 @@ from shoal.machine import xdg
 ROOM_MIN_BYTES = 1 << 20
 NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,31}")
 LONGEST_NAME = "x" * 32
+"""As long as NAME permits. The paths of a cluster's sockets contain its name, and have a limit."""
 NODES_MAX = 50
 SOCKET_PATH_BYTES_MAX = 107
 """The longest path of a unix socket on Linux (unix(7))."""

@@ -19,6 +19,7 @@ from shoal.node.model.visible import escape_control_characters
 from shoal.versions.code_digest import code_digest
 
 TIME_LIMIT_S = 60.0
+"""In real seconds, because virtual time does not pass while a script computes for ever."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,6 +7,11 @@ later ones do not follow it, because the client has got no token for it.
 A history is causally consistent unless it has one of four bad patterns (Bouajjani, Enea, Guerraoui and Hamza,
 "On verifying causal consistency", the model CC): a value that nobody wrote, a cycle, no value after a write,
 or an overwritten value. Concurrent writes may be seen in any order, so no rule for conflicts is assumed.
+
+Each operation needs to know which versions were overwritten in its causal past. A search of the graph for
+each read would take quadratic time. So the operations are visited once, each after those that it follows, and
+a past is a pair of integers with a bit for each version: joining two pasts is a single OR. Operations that
+never get their turn lie on a cycle, or follow one.
 """
 
 from __future__ import annotations
@@ -20,9 +25,9 @@ from shoal.judge.history import Operation, Outcome
 from shoal.judge.verdict import Undecided
 
 BITS_MAX = 1 << 30
-"""The most bits that all sets of versions may have at one time."""
+"""The most bits that all sets of versions may have at one time: 128 MiB. Beyond it, the run is undecided."""
 WORK_MAX = 1 << 37
-"""The limit on the operations times the versions that were read."""
+"""The limit on the operations times the versions that were read, which the judge's time grows with."""
 Version: TypeAlias = tuple[Hashable, Hashable]
 """A key and a value. With the value None, it is the key before its first write."""
 

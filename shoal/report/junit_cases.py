@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 DEPTH_MAX = 50
+"""The parser recurses, so a deeper file is refused before it reaches Python's limit."""
 
 
 class ReportedCase(NamedTuple):

@@ -15,6 +15,7 @@ from shoal.scenario.results.stores import Failover, StoreResult, join_names
 from shoal.scenario.results.workload_result import WorkloadResult
 
 FAULTS_NAMED = 2
+"""With more faults, the first sentence names only the first, and stays readable."""
 LAG_S = 1.0
 """A write this soon before a fault may not have reached a replica."""
 _PRIMARY_WORDS = {

@@ -20,6 +20,7 @@ from shoal.node.text import without_terminal_codes
 RUN_BYTES_MAX, RECENT_BYTES_MAX, KEPT_BYTES_MAX = 32 << 20, 128 << 20, 256 << 20
 """The limits for one run, for the runs that may yet be quoted, and for those that are."""
 RECENT_RUNS_MAX = 200
+"""A finding can quote an earlier run. Beyond this number, the files of the oldest run are given up."""
 ENTRIES_MAX = 50_000
 """How many entries of folders are listed after one run. Other copies wait meanwhile."""
 INSTALLED = (".git", "node_modules", "site-packages", "__pycache__")

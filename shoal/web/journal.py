@@ -38,6 +38,7 @@ RECORDS_MAX = 20_000
 PACKETS_MAX = 10_000
 CONNECTIONS_MAX = 500
 SAMPLES_MAX = 2_400
+"""Measurements have their own limits, so that they do not push other records out. The oldest go first."""
 CALL_GROUPS_MAX = 20_000
 
 

@@ -16,7 +16,7 @@ from ..keeper.nftables import NftCommandRunner
 from .ports import TABLE
 
 FLOWS_MAX = 8192
-"""The size of each set."""
+"""The size of each set. A full set has missed frames, so its totals are withheld."""
 FRESH_S = 0.3
 """One reading of the sets serves all nodes for this long."""
 CHAINS = f"add chain {TABLE} forwarded\nadd chain {TABLE} lost\nadd rule {TABLE} lost drop"
@@ -122,6 +122,7 @@ class KernelFlowCounter:
 
 def _start_commands(ports: Collection[int]) -> Iterator[str]:
     yield f"add table {_NAT_TABLE}"
+    # Between the chain `admit` of nat.py and DNAT (-100), and after SNAT (100).
     for chain, hook in (("before", "prerouting priority -440"), ("after", "postrouting priority 200")):
         yield f"add chain {_NAT_TABLE} {chain} {{ type filter hook {hook}; }}"
         yield f"flush chain {_NAT_TABLE} {chain}"

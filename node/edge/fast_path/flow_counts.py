@@ -16,7 +16,7 @@ from ..veth.wire import VethFrameRelay
 from .pairs import ForwardingRequest
 
 ASK_S = 0.9
-"""The least time between two questions."""
+"""The least time between two questions: just below the second between two polls of the live page."""
 
 
 class FastPathFlowReader:

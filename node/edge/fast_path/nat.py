@@ -61,6 +61,7 @@ table {_TABLE} {{
     }}
 }}
 """
+"""`admit` comes before conntrack (priority -200), because a packet needs its zone before the lookup."""
 _SETTINGS = {
     "netfilter/nf_conntrack_tcp_loose": 1,
     "netfilter/nf_conntrack_tcp_be_liberal": 1,

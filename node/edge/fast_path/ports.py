@@ -28,6 +28,7 @@ RECENT_S = 5
 RECORDS_MAX = 1 << 18
 """While `opened` is full, new connections pass the switchboard."""
 _DEFAULT_TIMEOUT_S = 1
+"""Only the default of the map. Each record brings the timeout of its port."""
 SETS = f"""
 add map {TABLE} ports {{ type iface_index . ipv4_addr . inet_service : verdict; }}
 add map {TABLE} servers {{ type iface_index . ipv4_addr . inet_service . ipv4_addr : verdict; }}
@@ -40,6 +41,7 @@ _RECORD = "iif . tcp sport . tcp dport"
 _TO_NAT = "meta pkttype set host accept"
 
 _GET_ELEMENT, _NETDEV = 10 << 8 | 13, 5
+"""NFT_MSG_GETSETELEM of NFNL_SUBSYS_NFTABLES, and NFPROTO_NETDEV. The NFTA_* attributes follow."""
 _TABLE_NAME, _SET_NAME, _ELEMENTS, _ELEMENT, _VALUE = 1, 2, 3, 1, 1
 _KEY, _DATA, _TIMEOUT, _EXPIRATION = 1, 2, 4, 5
 

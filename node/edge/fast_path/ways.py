@@ -19,7 +19,10 @@ from .pairs import PAIRS_MAX, ForwardingRequest, Loss, TcpPeer, flow_name
 WAYS_MAX = PAIRS_MAX // 8
 """Limit for the whole cluster: a fault may change all ways, and waits for that."""
 SERVERS_MAX = 2048
-"""Limit for all opened ports of the cluster."""
+"""Limit for all opened ports of the cluster.
+
+Each server takes two chains and two marks. The connections to further ports pass the switchboard.
+"""
 
 Pair: TypeAlias = tuple[int, str]
 """Source interface and destination MAC address."""

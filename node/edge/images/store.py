@@ -42,6 +42,7 @@ STEPS_MAX = 20_000
 NAMES_MAX = 2_000
 DOCUMENTS_MAX = 1_000
 USES_MAX = 500
+"""Each use is a small file. Beyond this number, the oldest use no longer protects its layers."""
 KINDS = ("layer", "download", "mount")
 
 Entry = TypeVar("Entry", bound=msgspec.Struct)

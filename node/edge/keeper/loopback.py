@@ -19,7 +19,9 @@ from .nftables import NftCommandRunner
 DIVERTED, RETURNED = 0x53480001, 0x53480002
 """The marks of a packet on its way to the node, and on its way back."""
 BUFFER_BYTES = 4 << 20
+"""Frames wait here for the node. The kernel caps it at net.core.rmem_max, and TCP resends what overflows."""
 _ALL_PROTOCOLS, _SO_ATTACH_FILTER = 0x0003, 26
+"""ETH_P_ALL and SO_ATTACH_FILTER, which Python 3.11 does not define."""
 _RULES = f"""
 table inet shoal_loopback {{
   chain output {{
@@ -35,7 +37,9 @@ table inet shoal_loopback {{
 }}
 """
 _LOAD, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
+"""Classic BPF, because an ordinary user may not load eBPF: BPF_LD|BPF_ABS, BPF_JMP|BPF_JEQ and BPF_RET."""
 _PACKET_TYPE, _MARK = 0xFFFFF004, 0xFFFFF014
+"""Offsets that load facts about a packet: SKF_AD_OFF plus SKF_AD_PKTTYPE, and plus SKF_AD_MARK."""
 _FILTER = (
     (_LOAD, 0, 0, _PACKET_TYPE),
     (_JUMP_IF_EQUAL, 3, 0, socket.PACKET_OUTGOING),  # a packet socket sees each packet on lo twice

@@ -17,6 +17,7 @@ from .programs import container_pids
 from .socket_table import read_sockets
 
 PROCESSES_MAX = 64
+"""A server can have a process for each client. The processes beyond this number are not described."""
 FILES_MAX = 256
 """How many written files of one process are listed."""
 TEXT_BYTES_MAX = 1 << 16

@@ -21,6 +21,7 @@ from .name_sockets import DATAGRAM_BYTES_MAX
 BATCH = 16
 """How many sockets of a kind the keeper opens at once. A call to it takes longer than a fast request."""
 FILE_BYTES_MAX = 1 << 20
+"""A container can write to its files in /etc, so only their beginning is read."""
 FILE_FRESH_S = 0.05
 """How long the text of a file is reused. Reading it for each request would take a tenth of the time."""
 
@@ -31,6 +32,7 @@ UDP, UDP6 = (socket.SOCK_DGRAM, socket.AF_INET, 0), (socket.SOCK_DGRAM, socket.A
 PING = socket.SOCK_DGRAM, socket.AF_INET, socket.IPPROTO_ICMP
 PING6 = socket.SOCK_DGRAM, socket.AF_INET6, socket.IPPROTO_ICMPV6
 ECHO_TYPES = {PING: 8, PING6: 128}
+"""The types of an echo request in ICMP (RFC 792) and in ICMPv6 (RFC 4443)."""
 
 
 class KernelClientSockets:

@@ -13,7 +13,9 @@ from ...wire import ethernet, ip, tcp
 from ...wire.checksum import checksum
 
 MTU = 65_536
+"""That of Linux's loopback interface."""
 FRAMES_PER_TURN = 64
+"""After so many, the event loop gets its turn, so that a busy container cannot hold up its node."""
 _TCP_CHECKSUM_AT = 16
 
 
@@ -32,7 +34,7 @@ class LoopbackRelay:
     def _read_frames(self) -> None:
         for _ in range(FRAMES_PER_TURN):
             try:
-                frame = self._tap.recv(ethernet.HEADER_BYTES + MTU + 40)
+                frame = self._tap.recv(ethernet.HEADER_BYTES + MTU + 40)  # 40: an IPv6 header
             except OSError:  # no frame waits, or a program has taken the interface down
                 return
             self._on_frame(self._port, _with_tcp_checksum(frame))

@@ -14,6 +14,7 @@ OFFLOAD_AFTER = 8
 A single request and its response have fewer, and would gain nothing.
 """
 OFFLOADED_MAX = 1024
+"""For each translator, because every statement lists them all. Further ones pass the switchboard."""
 OFFLOADED_IDLE_S = 20.0
 """An offloaded connection that is idle for longer makes room for others."""
 MACHINE_PORTS = range(10_000, 32_768)

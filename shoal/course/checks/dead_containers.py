@@ -9,6 +9,7 @@ from shoal.scenario.worlds.exits import FATAL_SIGNALS, ProgramExit
 from shoal.scenario.worlds.transcript import ContainerOutput
 
 LINES_MAX, LINE_CHARACTERS_MAX = 8, 200
+"""The end of a container's output usually has its error. More would crowd out the rest of the feedback."""
 CAUSES_MAX = 2
 """How many different deaths are shown. The feedback of a check has room for about that many."""
 

@@ -16,6 +16,7 @@ from shoal.guest.missing import has_ended_a_program
 from shoal.scenario.worlds.testbed import Unsupported
 
 MESSAGE_BYTES_MAX = 8 << 20
+"""A submission may have taken over its guest, and must not fill the grader's memory with a reply."""
 Reply = TypeVar("Reply")
 
 

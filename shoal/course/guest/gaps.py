@@ -1,4 +1,8 @@
-"""Tells from the hosts' log events which gaps of the grader a submission has really met."""
+"""Tells from the hosts' log events which gaps of the grader a submission has really met.
+
+A failure that a gap may have caused is undecided, and needs the teacher. If every possible gap counted,
+hardly any wrong answer would be graded. So only those count that the hosts have seen the submission meet.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Fetches the images that a lab allows, once, and chooses those that a submission's guest gets."""
+"""Fetches the images that a lab allows, once, and chooses those that a submission's guest gets.
+
+A guest has no internet, and a tag can move while a class is graded. With the cache, all get the same image.
+"""
 
 from __future__ import annotations
 

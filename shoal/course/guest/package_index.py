@@ -1,4 +1,9 @@
-"""Serves a lab's wheels to pip in the guest (PEP 503), and records the packages that pip has missed."""
+"""Serves a lab's wheels to pip in the guest (PEP 503), and records the packages that pip has missed.
+
+With an index in place of installed packages, a student's `pip install` runs as she has written it, although
+the guest has no internet. The requests also show when the lab's list, and not her Dockerfile, has failed a
+build.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +19,7 @@ from urllib.parse import quote, unquote
 from shoal.course.loading.lab_files import project_name_of
 
 PORT = 3141
+"""The usual port of the index server devpi, which an assignment is unlikely to publish."""
 URL = f"http://host.docker.internal:{PORT}/simple/"
 ENVIRONMENT = (
     f"PIP_INDEX_URL={URL}",
@@ -25,6 +31,7 @@ ENVIRONMENT = (
 INSTALLERS = ("pip", "setuptools", "wheel")
 """Images have these packages already, and many Dockerfiles upgrade them. So every index offers them."""
 PROJECTS_MAX = 1000
+"""The submission chooses the names. Further ones are still served, but not recorded as missed."""
 
 
 class PackageIndex:

@@ -57,6 +57,7 @@ class PythonTarget(msgspec.Struct, frozen=True, order=True):
     @property
     def pip_options(self) -> list[str]:
         """The options that make pip choose wheels for this Python (PEP 600, PEP 656)."""
+        # Down to glibc 2.5, the oldest that wheels name. pip adds the older aliases of manylinux2014 itself.
         platforms = [f"manylinux_2_{minor}" for minor in range(GLIBC_MINOR_MAX, 4, -1)] + ["manylinux2014"]
         if self.is_musl:
             platforms = ["musllinux_1_2", "musllinux_1_1"]

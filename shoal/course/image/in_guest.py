@@ -18,7 +18,9 @@ from shoal.course.shell import VIRTUAL_S_MAX
 from shoal.guest.inside.device import GuestToHostConnection
 
 BUILD_LINES = 12
+"""The end of a failed build's log, which has its error, goes into the grade."""
 LOG_LINES = 30
+"""The end of the containers' output, for a replay."""
 CLEANUP_S = 1.0
 """How long a host gets to end a build whose client has been killed."""
 

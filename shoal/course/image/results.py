@@ -11,6 +11,7 @@ from shoal.course.lab import WHOLE_COMMAND
 from shoal.judge.verdict import Verdict
 
 CASES_MAX = 10_000
+"""A limit on the size of the guest's reply. A test beyond it counts as not reported."""
 NAMES_SHOWN = 8
 UNLOADED = "unittest.loader."
 """How unittest names the failing test that it makes up for a module that it cannot import."""

@@ -39,6 +39,7 @@ SHELL_START_TEXT = f"""command_not_found_handle() {{
 }}
 """
 JUNIT_BYTES_MAX = 16 << 20
+"""The files are parsed in the guest's memory. Larger ones leave their tests undecided."""
 OUTPUT_LINES = 12
 
 
@@ -66,7 +67,7 @@ class TestCommand:
         self._add_lab_files()
         os.mkfifo(PIPE)
         pipe = os.open(PIPE, os.O_RDWR | os.O_NONBLOCK)  # as a writer too, it never sees an end
-        os.fchmod(pipe, 0o622)
+        os.fchmod(pipe, 0o622)  # the tests run as the student's user
         loop.add_reader(pipe, self._read_reports, pipe)
         command = "/bin/bash", "-c", self._tests.command
         ended = await run_as_student(command, guest.folder, self._environment(), self._end_slow_tests())

@@ -23,6 +23,7 @@ STARTER = "starter"
 """The folder of a lab whose files `shoal lab start` gives to a student."""
 NOT_FOR_THE_GRADER = ("lab.yaml", "text.md", "wrong.yaml", "solution", STARTER)
 FILES_MAX, BYTES_MAX = 5000, 256 << 20
+"""A lab's files are held in memory, and go to each grading job. A larger folder is refused."""
 _REQUIREMENT = re.compile(r"([A-Za-z0-9][\w.-]*)\s*(?:\[[\w\s,.-]*\])?\s*(?:[<>=!~][^@;]*)?(?:;.*)?")
 """A package with its extras, versions and markers, but no URL (PEP 508)."""
 

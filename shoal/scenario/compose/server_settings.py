@@ -26,6 +26,7 @@ CONFIG_OPTIONS = (
 )
 """The options and variables that name a configuration file."""
 CONFIG_BYTES_MAX = 1 << 20
+"""Only its suffix makes a mounted file a configuration, so it can have any size. The rest is not read."""
 DATA_VARIABLES = ("ETCD_DATA_DIR", "PGDATA")
 """The environment variables among the ``data_settings``. A variable such as DIR means nothing to a server."""
 _SETTING = re.compile(

@@ -31,6 +31,7 @@ THROUGHPUT_BYTES_MAX = 1 << 22
 THROUGHPUT_ROUND_TRIPS = 50
 """Between sites, a transfer lasts this much longer, so that TCP's slow start is a small part of it."""
 FAR_THROUGHPUT_BYTES_MAX = 1 << 26
+"""Between sites, a transfer lasts longer, and so needs more bytes. Beyond this, it ends early."""
 THROUGHPUT_PORT = 5201
 CLOCK_S = 0.001
 """The lower bound of a measured duration, which avoids a division by zero."""
@@ -245,7 +246,7 @@ class ContainerCommandRunner:
         size = min(
             int(wanted / 8 * lasts_s) + 1, FAR_THROUGHPUT_BYTES_MAX if round_trip_s else THROUGHPUT_BYTES_MAX
         )
-        limit_s = 10 * lasts_s + TIMEOUT_S
+        limit_s = 10 * lasts_s + TIMEOUT_S  # a tenth of the wanted rate still gives a figure
         serve = f"sleep {limit_s:g} | busybox nc -l -p {THROUGHPUT_PORT} >/dev/null"
         send = f"head -c {size} /dev/zero | busybox nc {to} {THROUGHPUT_PORT}"
         serving = asyncio.ensure_future(self.execute(to, ("sh", "-c", serve), limit_s))

@@ -8,6 +8,7 @@ from pathlib import Path
 import yaml
 
 FILE_BYTES_MAX = 1 << 20
+"""Any file can be named by mistake, so only its beginning is parsed."""
 _ONLY_IN_SCENARIOS = frozenset({"title", "timeline"})
 
 

@@ -20,6 +20,7 @@ from shoal.scenario.schema.topology import InvalidSites, Key, hosts_by_site, rou
 from shoal.scenario.schema.values import Seconds
 
 TABLE_BYTES_MAX = 4 << 20
+"""Far more than the round trips between all regions of a cloud. A larger file is refused."""
 ReadTable: TypeAlias = Callable[[str], str]
 """Returns the text of the table that `round_trips` names. Raises TableError."""
 

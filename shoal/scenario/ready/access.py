@@ -21,6 +21,7 @@ from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed, Unsupported
 
 ATTEMPT_S = 5.0
+"""The timeout of a single call. A server that is starting can accept a connection and not answer it."""
 
 
 class Attempt(NamedTuple):

@@ -21,6 +21,7 @@ from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed, Unsupported
 
 ATTEMPT_S = 5.0
+"""The timeout of a single call. A server that is starting can accept a connection and not answer it."""
 FIRST_WRITE_S = 10.0
 """How long the clients wait for a store that answers to confirm a write, as after its first election."""
 POLL_S = 0.25

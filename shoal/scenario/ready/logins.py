@@ -15,6 +15,7 @@ from shoal.scenario.ready.settings import ServerSettings, read_server_settings
 from shoal.scenario.schema.background import ScenarioTraffic
 
 FURTHER_PASSWORDS_MAX = 4
+"""These passwords are guesses, and each wrong one costs a rejected login at each port."""
 _PASSWORD_VARIABLE = re.compile(r"(?i)(?:^|_)(?:PASS|PASSWORD|PASSWD)$")
 """Matches the variables from which an entrypoint of the user's own may take the password."""
 

@@ -22,9 +22,11 @@ from shoal.scenario.results.stores import Failover
 from shoal.scenario.worlds.testbed import Testbed
 
 ANSWER_S = 1.0
+"""A look waits for all members. One that takes longer is left out of it."""
 POLL_S = 1.0
 """The time between two looks while a fault waits for a new primary."""
 FAILOVERS_MAX = 10_000
+"""Further failovers still change the primary, but are not listed."""
 
 
 class PrimaryRecord:

@@ -14,7 +14,9 @@ from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.worlds.testbed import Testbed
 
 ANSWER_S = 1.0
+"""A server of another protocol often just waits, so each wrong guess can take this long."""
 REPLY_BYTES_MAX = 1 << 18
+"""An unknown program may never stop sending."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -38,6 +38,7 @@ DATA_FILES = {
 }
 """Matches the open files that a server syncs before it confirms a write. The group is their data folder."""
 REDIS_BUS_OFFSET = 10_000
+"""By default, a member of Redis Cluster talks to its peers at its own port plus this number."""
 WORKS_IN_DATA_FOLDER = ("postgres", "redis")
 """These servers change into their data folder. Redis has no file open there unless it appends to one."""
 

@@ -35,7 +35,9 @@ _CODE = re.compile(
 """Matches numbers that name an error, as in "status 429", "got 503" and "E11000", unlike offsets and pids."""
 _LONGER_NUMBER = re.compile(r"\w|[-.:/]\d| (?:ms|s|bytes)\b")
 CODES_MAX = 4
+"""An id has only the last codes of a text, so that it stays short."""
 HEADROOM, DOUBLINGS_MAX = 1.3, 24
+"""The room in the first name of `names_up_to`, and how many larger powers of two `--accept` may name."""
 ID = re.compile(r"[a-z-]+:[a-z0-9-]+:[0-9a-f]{8}(@[a-z0-9-]+)?")
 
 

@@ -1,4 +1,8 @@
-"""Sorts the servers of a project into stores, by who has talked to whom."""
+"""Sorts the servers of a project into stores, by who has talked to whom.
+
+Every system and every image names its peers in another way, but all members of a cluster connect to some of
+the others. The calls also keep two clusters of one system apart.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Recognizes the system at a port by how it answers. No request needs a login, or changes anything."""
+"""Recognizes the system at a port by how it answers. No request needs a login, or changes anything.
+
+Neither an image's name nor a port's number is proof: projects build their own images, move ports, and put
+proxies in front of their servers.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,9 @@ Part: TypeAlias = Literal["member", "coordinator", "router", "proxy", "no store"
 _SSL_REQUEST = struct.pack("!ii", 8, 80877103)
 """PostgreSQL answers this with one letter."""
 _OP_QUERY, _OP_REPLY, _REQUEST_ID = 2004, 1, 0x5A0A1
+"""MongoDB has dropped OP_QUERY for all but this first question, which every version therefore answers."""
 _MYSQL_PROTOCOL, _MYSQL_ERROR = 10, 0xFF
+"""The first byte of a greeting: the version of the protocol, or a refusal such as that of a full server."""
 
 
 class Answer(NamedTuple):
@@ -78,7 +84,7 @@ async def _mongodb(probe: PortProbe) -> Answer | None:
     if reply[8:16] != struct.pack("<ii", _REQUEST_ID, _OP_REPLY):
         return None
     try:
-        hello = bson.decode(reply[36:])
+        hello = bson.decode(reply[36:])  # after the header and the fixed fields of OP_REPLY
     except bson.InvalidBSON:
         return None
     if hello.get("msg") == "isdbgrid":

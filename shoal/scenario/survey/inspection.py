@@ -25,6 +25,7 @@ STORE_S = 60.0
 PROXY_S = 25.0
 """How long a proxy may take to find the primary."""
 ROUNDS_MAX = 3
+"""A cluster can grow while it is inspected. If it still does after these rounds, the last result counts."""
 FAILOVER_SETTINGS = {"patroni.ttl": 1.0, "cluster-node-timeout": 0.001, "electionTimeoutMillis": 0.001}
 """The settings that say when a primary counts as dead, with their units in seconds."""
 SYSTEM_FOLDERS = ("/", "/etc", "/home", "/opt", "/run", "/usr", "/usr/local", "/var", "/var/lib")

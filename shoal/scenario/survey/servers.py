@@ -24,8 +24,9 @@ QUIET_S = 3.0
 LONG_QUIET_S = 35.0
 """Likewise while something may still come. Scripts that form a cluster often begin with `sleep 30`."""
 START_S = 240.0
+"""A project with a container that restarts for ever never gets quiet. It is surveyed as it is by then."""
 PORTS_MAX = 8
-"""How many ports of a container are asked."""
+"""How many ports of a container are asked. A silent port costs a timeout for each protocol."""
 ATTEMPTS_MAX = 2
 """How often a port of an unknown program is asked while the project starts."""
 

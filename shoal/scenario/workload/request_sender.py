@@ -28,6 +28,7 @@ from shoal.scenario.worlds.testbed import Outcome, Testbed
 BEHIND_S = 0.25
 """A host that begins a request this much later than it was asked to cannot keep up."""
 IDLE_S = 3600.0
+"""A read needs a timeout. After it, the next read begins, so any long time will do."""
 _RESULT = msgspec.json.Decoder(prepared(TimedResult))
 
 

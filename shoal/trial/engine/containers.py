@@ -31,6 +31,7 @@ from shoal.trial.engine.resources import real_name, with_shown_networks
 from shoal.trial.engine.state import EngineState
 
 EXECS_MAX = 10_000
+"""Each exec is remembered until its run of the tests ends. Further ones are refused, with a note."""
 _FILTERS_OF_HANDLES = ("id", "name", "label", "status")
 _ONLY_EXPERIMENTS = "that would change the project during an experiment: leave out the tests that do it"
 _ENDING_SIGNALS = ("", "KILL", "9", "TERM", "15", "INT", "2", "QUIT", "3")

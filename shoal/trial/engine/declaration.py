@@ -30,6 +30,7 @@ from shoal.trial.stage.plugins.link import without_plugins
 FILES_LABEL, ENV_FILES_LABEL = f"{PROJECT_LABEL}.config_files", f"{PROJECT_LABEL}.environment_file"
 FOLDER_LABEL, HASH_LABEL = f"{PROJECT_LABEL}.working_dir", "com.docker.compose.config-hash"
 KNOWN_MAX = 1000
+"""Each comparison runs `docker compose config`, so its result is kept. A full table is cleared."""
 QUIET_S = 3.0
 """Compose creates all containers of one command within this time of each other."""
 

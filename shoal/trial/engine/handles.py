@@ -14,6 +14,7 @@ from shoal.scenario.compose.project import DeployableComposeProject
 
 NUMBER_LABEL, ONE_OFF_LABEL = "com.docker.compose.container-number", "com.docker.compose.oneoff"
 HANDLES_MAX = 1000
+"""A limit for a script that creates services in a loop. Further ones get an error."""
 
 
 def new_id() -> str:
@@ -95,4 +96,5 @@ class Handles:
             usual = [f"{project}-{handle.service}-{handle.number}" for project in self.project_names]
             if term == handle.name or (handle.labels is None and term in usual):
                 return handle
+        # A short name such as db is also hexadecimal, and would now and then be the start of a random id.
         return next((handle for handle in self.all if len(term) > 3 and handle.id.startswith(term)), None)

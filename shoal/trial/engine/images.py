@@ -26,6 +26,7 @@ from shoal.trial.engine.hosts import new_request
 from shoal.trial.engine.state import EngineState
 
 REMEMBERED_MAX = 1000
+"""Further builds run again each time, and further names are not looked up in the user's engine."""
 
 
 class ImageRoutes:

@@ -19,7 +19,9 @@ from shoal.trial.engine.handles import Handles
 from shoal.trial.engine.hosts import Hosts
 
 NOTES_MAX = 20
+"""Notes go into the result, and a script can cause one with each command. Further ones are left out."""
 NAMES_MAX = 100
+"""Some tests invent a project name for each command. The name that was used longest ago is forgotten."""
 
 
 @dataclass(slots=True, kw_only=True)

@@ -1,4 +1,8 @@
-"""Reads from the answers to the tests' requests whether the application has admitted its trouble."""
+"""Reads from the answers to the tests' requests whether the application has admitted its trouble.
+
+An error that the application admits is an expected result of a fault, and excuses the tests. It must be the
+error that made them fail, though: one that they have retried successfully would hide wrong data.
+"""
 
 from __future__ import annotations
 

@@ -19,7 +19,10 @@ from shoal.trial.evidence.tree import CallTree
 from shoal.trial.evidence.usual import UsualCalls
 
 BATCH_FACTOR = 1.3
-"""A write that is this many times larger than usual may store the results of several jobs."""
+"""A write that is this many times larger than usual may store the results of several jobs.
+
+It then counts for all writes that are owed, so that a worker which batches is not accused of losing jobs.
+"""
 OTHER_WRITE_FACTOR = 1.3
 """Two writes of a job whose sizes always differ by this factor are counted apart, even if of one kind."""
 LIFETIME_SHARE = 0.5

@@ -1,4 +1,8 @@
-"""Names the cause of harm that no other rule has examined: a lost job, or a skipped or repeated write."""
+"""Names the cause of harm that no other rule has examined: a lost job, or a skipped or repeated write.
+
+Timing alone can fail the tests once. So a finding needs a control that passes without the fault and, except
+for a lost job, a second try that shows the same id.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Enforces the last rule of an experiment: harm that was seen needs a finding that explains it."""
+"""Enforces the last rule of an experiment: harm that was seen needs a finding that explains it.
+
+Each other rule knows one kind of bug, and stays silent if its evidence is incomplete. If silence meant a
+pass, every gap in those rules would hide a bug. So harm without a finding makes the run undecided.
+"""
 
 from __future__ import annotations
 

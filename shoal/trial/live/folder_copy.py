@@ -21,6 +21,7 @@ FILES_MAX, BYTES_MAX, COPY_S_MAX = 200_000, 2 << 30, 60.0
 DISK_RESERVE_BYTES = 500 << 20
 """Copies leave this much of the disk to the first copy of the project, and to the user."""
 BLOCK_BYTES, CHUNK_BYTES = 4096, 16 << 20
+"""The least room that an entry is taken to need, and how much is copied between two looks at the time."""
 Inode = tuple[int, int]
 """The numbers of a device, and of a file on it."""
 

@@ -28,6 +28,7 @@ UNREAD_SITES_MAX = 8
 UNREAD_PER_LINK_MAX = 24
 JOB_WRITES_MAX = 10
 READS_MAX = 8
+"""For each link, because each read costs an experiment. Further reads are listed as not tested."""
 TESTS_END_TOO = "the tests run there, and would end with it"
 
 

@@ -11,7 +11,9 @@ from shoal.trial.procedures.trial import HANG_S, Trial, confirming
 from shoal.trial.records import BrokenOff, KnownCause, SecondTry
 
 NOTICE_S = 10.0
+"""A wait that may take longer is announced, so that the user does not take it for a hang."""
 POLL_S, POLL_S_MAX = 0.1, 4.0
+"""Each look judges the whole record again, so the pauses double during a long wait."""
 
 
 async def examine_harm(trial: Trial) -> None:

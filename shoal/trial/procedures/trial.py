@@ -34,6 +34,7 @@ HANG_S = 6.0
 RUNS_MAX = 3
 """How often the tests run for a fault to meet its call. Behind a balancer, one run may not use the link."""
 JOB_POLL_S = 0.02
+"""Short, because the fault must come before the job is over."""
 EARLIER_JOBS_S = 300.0
 """A record also has the calls of this time before it, because earlier jobs can be done again."""
 UNTOUCHED = "the fault touched nothing: add a test that causes this call in each run"

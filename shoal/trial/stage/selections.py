@@ -17,7 +17,9 @@ METHODS = (Method.LOSE_REPLY, Method.ANSWER_503, Method.LOSE_REQUEST, Method.LOS
 RUNS = 3
 """A selection runs before, during and after the fault. An application in the tests needs no last run."""
 FAILED_CHECKS_MAX = 3
+"""If the whole command keeps failing after selections, they only cost time. Then all tests run."""
 IN_VAIN_MAX = 2
+"""Likewise for a link whose experiments keep needing all tests after their selection."""
 
 
 class Selections:

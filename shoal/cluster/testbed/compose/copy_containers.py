@@ -15,6 +15,7 @@ from shoal.scenario.docker.client import error_message, ok
 
 POLL_S = 0.05
 NO_ROOM = 28
+"""The script's exit code for a full disk: the number of ENOSPC, which differs from the 1 of a failed cp."""
 RESERVE_KB = 500 << 10
 """What a copy leaves free, or a tenth of the free space if that is less."""
 _LIST = "find . ! -type d -printf '%C@ %p\\0' | sort -z"

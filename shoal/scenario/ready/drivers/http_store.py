@@ -15,7 +15,9 @@ from shoal.scenario.ready.session import NoEffect, NotANumber, NotServing, Sessi
 from shoal.scenario.schema.operations import Answers, ScenarioCommand, fill_in, parse_json_path, statuses_in
 
 BODY_BYTES_MAX = 1 << 22
+"""An answer holds one value, and perhaps a token. A longer answer leaves its operation unknown."""
 REDIRECTS_MAX = 5
+"""Replicas that each take another for the leader redirect in a circle. Then the operation has failed."""
 NOT_EXECUTED = (HTTPStatus.TEMPORARY_REDIRECT, HTTPStatus.PERMANENT_REDIRECT)
 """The redirects that a write follows. After the others, the server may have executed it."""
 REDIRECTS = (*NOT_EXECUTED, HTTPStatus.MOVED_PERMANENTLY, HTTPStatus.FOUND, HTTPStatus.SEE_OTHER)

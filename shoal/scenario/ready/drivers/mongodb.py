@@ -29,8 +29,10 @@ from shoal.scenario.ready.session import (
 
 OWN_DATABASE = "shoal"
 UNAUTHORIZED, AUTHENTICATION_FAILED, NOT_YET_INITIALIZED = 13, 18, 94
+"""MongoDB's error codes."""
 NO_REPLICA_SET = "this server is in no replica set yet: run rs.initiate() in `setup`"
 BATCH_SIZE = 100_000
+"""By default, a cursor's first reply has only 101 documents. With this, most reads take one round trip."""
 MAJORITY = WriteConcern("majority", j=True)
 JOURNALED = WriteConcern(1, j=True)
 """The safest concern without a replica set. There, MongoDB confirms MAJORITY before it is durable."""

@@ -33,7 +33,9 @@ NOT_OFFERED = ("ERR", "NOPERM")
 """The error codes of a command that was renamed, or that the user may not run."""
 SETTINGS = ("appendonly", "appendfsync", "min-replicas-to-write", "cluster-node-timeout")
 SLOTS = 16_384
+"""The hash slots of every Redis Cluster, by its specification."""
 SNAPSHOT_ATTEMPTS = 3
+"""Clients that keep adding could spoil every attempt. After these, the read fails, and claims nothing."""
 COMPARE_AND_SET = "return redis.call('get', KEYS[1]) == ARGV[1] and redis.call('set', KEYS[1], ARGV[2])"
 
 
@@ -202,6 +204,7 @@ class RedisSession(Session):
         if self.consistency == "save":
             further["save"] = ("SAVE",)
         if self.consistency == "wait":
+            # Half of the timeout, in milliseconds, so that the server answers before the client gives up.
             further["wait"] = "WAIT", 1, max(1, int(self.timeout_s * 500))
         reply, *rest = self._call(name, command, *further.values(), parse=parse)
         replies = dict(zip(further, rest, strict=True))

@@ -27,6 +27,7 @@ MOUNTED = "/.shoal-try"
 COPIED = "/dev/shm/shoal-try"  # noqa: S108 - every user can write there, even in a read-only container
 """Their folder in a service's container."""
 BYTES_MAX = 16 << 20
+"""The user's tests write the log, so it can have any size. Only its beginning is read."""
 SILENT_PASSES_MAX = 2
 """A service gets no more plugins once they have seen nothing in so many passes. Each run pays two execs."""
 _PACKAGE, _METADATA, _SCRIPT = "shoal_try", "shoal_try-1.dist-info", "shoal-try.cjs"

@@ -9,6 +9,7 @@ from typing import Any, Callable
 from .log import VARIABLE, now, report
 
 REQUESTS_MAX, TARGET_LENGTH_MAX = 20_000, 500
+"""These keep the log small. If a process serves more requests, Shoal uses none of that run's requests."""
 SERVER_ERROR = 500
 """The status that a server would send for an exception, which a test client raises in the test instead."""
 Method = Callable[..., Any]

@@ -9,6 +9,7 @@ from .log import VARIABLE
 from .sessions import Session
 
 NO_TESTS_COLLECTED = 5
+"""An exit code of pytest."""
 
 
 @pytest.hookimpl(tryfirst=True)
