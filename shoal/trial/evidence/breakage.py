@@ -27,8 +27,6 @@ class Symptoms:
     """The links that carry no successful call."""
     missing: frozenset[tuple[Link, str]]
     """The kinds of call that do not succeed any more."""
-    are_tests_served: bool
-    """Whether every request of the tests is served or refused."""
 
 
 def find_symptoms(
@@ -40,14 +38,11 @@ def find_symptoms(
     working = {link_of(call) for call in served if call.answered is not None}
     accepted = {link_of(connection) for connection in connections if connection.is_accepted}
     unreached = {link_of(connection) for connection in connections} - accepted - working
-    requests = [request for run in runs for request in run.requests]
-    has_no_request = not requests and bool(usual.runs[-1].requests)
     return Symptoms(
         failing=frozenset({link_of(call) for call in calls if usual.is_in_trouble(call)} | unreached),
         unreached=frozenset(unreached),
         silent=frozenset({link for link, _ in usual.regular} - working),
         missing=frozenset(usual.regular - set(map(usual.key_of, served))),
-        are_tests_served=not (has_no_request or any(map(usual.is_in_trouble, requests))),
     )
 
 
