@@ -1,5 +1,9 @@
 """Makes new images: `docker build`, `commit` and `import`.
 
+Shoal reads Dockerfiles and talks to registries itself. The parsers on PyPI cannot report the column of an
+error. buildah and BuildKit bring a store and a network of their own, to which no fault applies, and skopeo
+would be one more program to install.
+
 Each row below shows a module and its job:
 
     dockerfile.py   parses a Dockerfile into instructions
