@@ -234,7 +234,9 @@ def test_a_large_run_makes_a_page_of_bounded_size() -> None:
     )
     result = Result(title="large", world="simulated", seed=0, lasted_s=50.0, steps=steps, samples=samples)
     text = shown(scenario, result)
-    assert len(text) < 200_000
+    (plot,) = json.loads(text)["run"]["plots"]
+    assert len(plot["points"]) == len(samples), "a plot has every request, whose number a run limits"
+    assert len(text) - len(json.dumps(plot, separators=(",", ":"))) < 200_000
     assert "49600 more changes are not shown" in text
 
 
