@@ -146,14 +146,14 @@ def test_a_vxlan_device_of_the_user_shares_the_port_of_the_overlays(shell):
 
 def without_arp_and_numbers(trace):
     """Return the packets of a trace. Whether it has ARP depends on the age of the senders' caches."""
-    packets = [packet for packet in trace.split("\n\n") if not packet.startswith("ARP ")]
-    return [re.sub(r"[\d. ]+", " ", packet) for packet in packets]
+    packets = [packet for packet in trace.strip().split("\n\n") if not packet.startswith("ARP ")]
+    return re.sub(r"[\d. ]+", " ", "\n\n".join(packets))
 
 
 def test_a_trace_is_the_same_whether_or_not_the_kernel_forwards(shell):
     def hops():
         targets = f"node-2/client {ONE}:18442", f"node-1/web {TWO}", f"node-1/outward {WEB}:80"
-        return [without_arp_and_numbers(shell(f"shoal trace {target}")) for target in targets]
+        return "\n".join(without_arp_and_numbers(shell(f"shoal trace {target}")) for target in targets)
 
     before = hops()
     shell(f"docker run -d --name admin {ADMIN} host sleep 999")
