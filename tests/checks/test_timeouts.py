@@ -44,6 +44,7 @@ FIXED = {
         "node/swarm/roll_call.py REPEAT_S",
         "shoal/cluster/capture/live.py ROUND_S",
         "shoal/cluster/hosts/standalone.py ECHO_S",
+        "shoal/cluster/testbed/interrupts.py INSIST_S",
         "shoal/course/teacher/isolation.py STOP_S",
         "shoal/course/script/in_guest.py END_OF_INPUT_S",
         "shoal/pools/process_pool.py PROGRESS_S",
