@@ -37,7 +37,7 @@ STEPS = """\
 ## Steps
 
 Each entry of `timeline` is a step, such as `{do: heal, at: 5s}`. `do` names its kind.
-The keys whose types stand in a step's description are required. All steps have:
+If a step's description names a key with its type, that key is required. All steps have:
 """
 TABLE_ROWS_MIN = 3
 """Fewer keys are easier to read as a list."""

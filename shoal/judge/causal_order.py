@@ -7,6 +7,7 @@ later ones do not follow it, because the client has got no token for it.
 A history is causally consistent unless it has one of four bad patterns (Bouajjani, Enea, Guerraoui and Hamza,
 "On verifying causal consistency", the model CC): a value that nobody wrote, a cycle, no value after a write,
 or an overwritten value. Concurrent writes may be seen in any order, so no rule for conflicts is assumed.
+A client gets no token for a write that is unknown, so that write joins its past only if it reads the value.
 
 Each operation needs to know which versions were overwritten in its causal past. A search of the graph for
 each read would take quadratic time. So the operations are visited once, each after those that it follows, and

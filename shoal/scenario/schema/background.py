@@ -106,7 +106,7 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     consistency: str | None = None
     """The guarantee that a ready client asks for. Each system has its own values."""
     port: int | None = None
-    """The TCP port of a ready client's server; by default the usual port."""
+    """The TCP port of a ready client's server. By default, Shoal finds it, or takes 80 for `http`."""
     carry: str | ScenarioCarry | None = None
     """With `system: http`, the token to carry, or just its JSON field."""
     user: str | None = None

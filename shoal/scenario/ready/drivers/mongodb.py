@@ -1,4 +1,7 @@
-"""The ready client of MongoDB. It uses PyMongo, with a direct connection to one member."""
+"""The ready client of MongoDB. It uses PyMongo, with a direct connection to one member.
+
+Errors leave a write's outcome unknown, because a primary can step down after it has applied the write.
+"""
 
 from __future__ import annotations
 
