@@ -117,7 +117,7 @@ def test_labs_come_without_their_solutions(installed: Installed) -> None:
         "from shoal.course.loading.load import LABS; "
         "print(*sorted(path.parent.name for path in LABS.glob('*/solution')))"
     )
-    assert installed.run("python", "-c", look) == "template template-program\n"
+    assert installed.run("python", "-c", look) == "template template-image template-program\n"
 
 
 @pytest.mark.long
