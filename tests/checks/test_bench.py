@@ -146,7 +146,7 @@ def test_a_resumed_run_measures_only_what_is_missing_and_names_each_commit(tmp_p
     run("first", Measured({"checkout": [123], "release": [456]}), "grading")
     run("broken", Measured(errors={"": "no docker"}), "--resume", "up")
     assert set(run("last", Measured(), "--resume", "--docs")) == set(bench.DEFAULT) - {"grading"}
-    assert "the source of first and last." in bench.DOCUMENT.read_text()
+    assert "the source of first and last." in " ".join(bench.DOCUMENT.read_text().split())
     assert "| 123 CPU s | `grading` |" in bench.DOCUMENT.read_text()
     assert "456" not in bench.DOCUMENT.read_text(), "the manual does not compare with the release"
 

@@ -26,12 +26,12 @@ BENCHMARKS = {benchmark.name: benchmark for section in SECTIONS for benchmark in
 DEFAULT = [name for name, benchmark in BENCHMARKS.items() if benchmark.is_default]
 LONG = tuple(name for name in BENCHMARKS if name not in DEFAULT)
 ALIASES = {
-    "long": LONG,
     "cluster": ("up",),
     "datapath": ("frames",),
     "direct": ("overhead", "tcp"),
     "disks": ("fsync-always", "fsync-no"),
     "judge": ("judge-etcd", "judge-kv", "judge-every-key"),
+    "long": LONG,
     "paths": ("tcp", "shell-ports", "ports", "ipv6", "overhead"),
     "ping": ("overhead",),
     "run": ("containers",),
