@@ -20,12 +20,13 @@ from shoal.cli.seed_ranges import is_seed_count
 from shoal.cli.seeds import SeedSearchRequest, iter_runs_showing_progress, search_for_failures
 from shoal.cli.terminal import print_stderr_line, set_status_line
 from shoal.engines.engine import Engine
+from shoal.judge.values import counted
 from shoal.pools.dask_pool import dask_executor
 from shoal.report import reconvergence
 from shoal.report.junit import junit
 from shoal.report.messages import diagram_lines
 from shoal.report.seeds import VerdictTally
-from shoal.report.summary import engine_choice_lines, format_timed_event
+from shoal.report.summary import engine_choice_lines, format_timed_event, verdict_line
 from shoal.scenario.results import guest_run
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
 from shoal.scenario.results.result import INTERRUPTED, Result
@@ -120,8 +121,11 @@ class SimulationRunner:
             return dataclasses.replace(
                 whole, summary=(), junit=report.junit, html=report.html, keep=report.keep
             )
-        if search and result.passed:  # the summary of the search has said all
-            return dataclasses.replace(report, summary=(), last_line="")
+        if search and result.passed:  # the summary of the search has said all but the verdict
+            last_line = verdict_line(result.verdict, f"{result.title} ({counted(search.run_count, 'seed')})")
+            if search.coverage and (gap := search.coverage.describe_missing_failovers()):
+                last_line += f", but {gap}"
+            return dataclasses.replace(report, summary=(), last_line=last_line)
         return report
 
     def _search_seeds(self, request: SeedSearchRequest) -> Result:

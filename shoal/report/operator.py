@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import math
+from collections import Counter
 from collections.abc import Sequence
 
 from shoal.judge.values import counted
@@ -135,12 +136,15 @@ def _occasion_of(fault: Suspect) -> Occasion:
 def _describe_faults(faults: Sequence[Suspect]) -> str:
     if len(faults) > FAULTS_NAMED:
         return f"{counted(len(faults), 'fault')}, in the first of which {_describe_fault(faults[0])}"
-    return join_names([*map(_describe_fault, faults)])
+    clauses = Counter(map(_describe_fault, faults))
+    return join_names(
+        [f"{clause} {count} times" if count > 1 else clause for clause, count in clauses.items()]
+    )
 
 
 def _describe_fault(fault: Suspect) -> str:
     """Return a clause such as "r1 was cut off for 9 s"."""
-    first, names = fault.effects[0], _targets_of(fault)
+    first, names = fault.effects[0], sorted(_targets_of(fault))
     if not names:
         return f'there was the fault "{first.what}"'
     clause = f"{join_names(names)} {'were' if names[1:] else 'was'} {first.happened}"

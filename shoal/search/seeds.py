@@ -146,7 +146,8 @@ class SeedSearch(Generic[RunT]):
         yield from opening if is_for_operator else ()
         text = str(self.runs)
         if self.planned is not None and self.run_count < self.planned:
-            text += f"; {self.planned - self.run_count} were not played"
+            unplayed = self.planned - self.run_count
+            text += f"; {unplayed} {'was' if unplayed == 1 else 'were'} not played"
         if self.failed_set_up:
             text += f"; the system did not start with seed {self.failed_set_up.seed}, so the search has ended"
         elif len(self.groups) >= GROUPS_MAX:

@@ -174,6 +174,7 @@ class CopyWorker:
         shared.repeats.settle_suspicion(experiment, is_explained=_explains_suspicion(trial, judgement))
         if judgement.is_skipped:
             shared.recorder.take_off_plan(experiment.name)
+            shared.say(f"{experiment.name}: skipped, because it was needless or has not met its target")
         else:
             self.copy.stage.experiments.append(experiment.name)
             if self._has_view:

@@ -1,12 +1,13 @@
-"""docs/reference/cluster/what-is-real.md: every line of its table names a test that there is."""
+"""Every line of the table in docs/reference/cluster/what-is-real.md names its test in a comment."""
 
 from __future__ import annotations
 
 import re
 from pathlib import Path
 
-PAGE = Path(__file__).parents[2] / "docs/reference/cluster/what-is-real.md"
-TEST = re.compile(r'\[test\]\((\S+) "(\w+)"\)')
+ROOT = Path(__file__).parents[2]
+PAGE = ROOT / "docs/reference/cluster/what-is-real.md"
+TEST = re.compile(r"<!--(\S+)::(\w+)-->")
 
 
 def test_every_line_of_the_table_has_its_test() -> None:
@@ -16,4 +17,4 @@ def test_every_line_of_the_table_has_its_test() -> None:
         found = TEST.search(line)
         assert found is not None, line
         path, name = found.groups()
-        assert f"def {name}(" in (PAGE.parent / path).read_text(), f"{path} has no {name}"
+        assert f"def {name}(" in (ROOT / path).read_text(), f"{path} has no {name}"

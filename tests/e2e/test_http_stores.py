@@ -35,7 +35,7 @@ def shoal_command(folder, *words):
         ("play", "ignores-tokens", "causal", r"client \d+ wrote \d+ to key \d+ at n\d"),
         ("sim", "right", "causal", ""),
         ("play", "forgets-reads", "causal", r"client \d+ read \d+ from key \d+ at n\d"),
-        ("play", "keeps-its-own", "causal", r"replicas differ: n\d"),
+        pytest.param("play", "keeps-its-own", "causal", r"replicas differ: n\d", marks=pytest.mark.alone),
     ],
 )
 @pytest.mark.usefixtures("crun")

@@ -138,14 +138,17 @@ def test_its_autograder_has_the_locked_versions(installed: Installed) -> None:
 
 
 @pytest.mark.long
-def test_the_help_names_a_manual_that_lacks_only_the_tests_and_the_compose_file(installed: Installed) -> None:
+def test_the_help_names_a_manual_whose_links_lead_to_installed_files(installed: Installed) -> None:
     places = dict(re.findall(r"(?m)^  (Manual|Examples): +(.*)$", installed.run("shoal", "--help")))
     assert Path(places["Examples"], "partition.yaml").is_file()
     manual = Path(places["Manual"]).parent
     assert not manual.is_relative_to(ROOT)
     pages = [page for page in manual.rglob("*.md") if page.parent.name != "contributing"]
     assert len(pages) > 40
-    pages += [manual.parent / "README.md", *manual.parent.glob("examples/**/*.md")]
+    pages += [
+        manual.parent / "README.md",
+        manual.parent / "SECURITY.md",
+        *manual.parent.glob("examples/**/*.md"),
+    ]
     links = [(page, link) for page in pages for link in re.findall(r"\]\(([^)#:\s]+)[#)]", page.read_text())]
-    missing = {(page.parent / link).resolve() for page, link in links if not (page.parent / link).exists()}
-    assert {path.relative_to(manual.parent).parts[0] for path in missing} <= {"tests", "compose.yaml"}
+    assert [f"{page.name}: {link}" for page, link in links if not (page.parent / link).exists()] == []

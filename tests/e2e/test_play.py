@@ -212,6 +212,7 @@ def test_what_no_cluster_can_play_starts_none(lab_home: Path) -> None:
 @pytest.mark.long
 def test_the_image_python_is_the_environment_that_the_user_names(tmp_path: Path) -> None:
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", str(tmp_path / "own")], check=True)
+    (next(tmp_path.glob("own/lib/*/site-packages")) / "mine.py").write_text("NAME = 'my package'")
     file = tmp_path / "own.yaml"
     file.write_text(
         """
@@ -222,14 +223,14 @@ def test_the_image_python_is_the_environment_that_the_user_names(tmp_path: Path)
           - at: 0s
             do: exec
             container: one
-            command: [python, -c, "import os, sys; print(sys.prefix, os.listdir())"]
+            command: [python, -c, "import os, mine; print(mine.NAME, os.listdir())"]
             within: 20s
         """
     )
     command = [sys.executable, "-m", "shoal", "play", str(file), "--python", str(tmp_path / "own/bin/python")]
     played = subprocess.run([*command, "--json"], capture_output=True, text=True, check=False)
     assert played.returncode == 0, played.stdout + played.stderr
-    assert json.loads(played.stdout)["steps"][0]["said"] == f"{tmp_path}/own ['own', 'own.yaml']\n"
+    assert json.loads(played.stdout)["steps"][0]["said"] == "my package ['own', 'own.yaml']\n"
 
 
 @pytest.mark.long

@@ -16,6 +16,7 @@ from shoal.node.runtime import catalogue
 NAMES_MAX = 1000
 """How many names of each kind are kept."""
 REMEDY = 'the teacher can add it to "{}" in lab.yaml'
+NOT_FETCHED = "the lab lists it, but it was neither in a local engine nor could it be pulled"
 
 
 class GapRecord:
@@ -71,7 +72,8 @@ class GapRecord:
         if self._has_unsupported_build and not missing:
             yield "a build needs BuildKit or a download, which the grader lacks"
         for name in dict.fromkeys(self._imitations(dead_containers)):
-            yield f"the grader has only an imitation of the image {name} ({REMEDY.format('images')})"
+            remedy = NOT_FETCHED if str(_parsed(name)) in self._listed else REMEDY.format("images")
+            yield f"the grader has only an imitation of the image {name} ({remedy})"
         for name in missed_packages:
             yield f"the grader has no fitting version of the package {name} ({REMEDY.format('packages')})"
         for name in list(self._missed_names)[:1]:  # the others are mostly its variants and mirrors

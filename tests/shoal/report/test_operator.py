@@ -71,6 +71,12 @@ def test_a_loss_is_told_with_the_cut_in_which_it_was_written_and_not_with_a_late
     assert "`min-replicas-to-write 1`" in remedy
 
 
+def test_equal_faults_are_named_once():
+    faults = fault(0, "kill", "killed", 2.0, 3.0), fault(1, "kill", "killed", 4.0, 5.0)
+    result = run_with(store_of(), 1, 1.0, Harm(1.0, 6.0, 6.0), faults=faults)
+    assert operator_lines(result)[0].startswith("After r1 was killed 2 times, 1 of 250")
+
+
 def test_a_loss_in_a_crash_names_no_failover():
     result = run_with(store_of(), 1, 1.0, Harm(1.0, 6.0, 6.0), faults=(fault(0, "kill", "killed", 4.0, 5.0),))
     assert operator_lines(result) == [

@@ -72,7 +72,8 @@ def test_a_run_that_fails_says_why_and_how_to_see_it_again(here: Path) -> None:
 def test_seeds_that_were_not_played_after_a_failure_are_no_secret(here: Path) -> None:
     assert "0 seeds passed, 1 failed; 39 were not played (" in run("bad.yaml", "--seeds", "40").output
     assert re.fullmatch(
-        r"3 seeds passed, 0 failed \([\d,]+ an hour\)\.\n", run("good.yaml", "--seeds", "3").stdout
+        r"3 seeds passed, 0 failed \([\d,]+ an hour\)\.\nPASSED: .* \(3 seeds\)\n",
+        run("good.yaml", "--seeds", "3").stdout,
     )
 
 

@@ -69,7 +69,9 @@ def _describe_host_problems(service: deploy.Service) -> Iterator[str]:
 def _describe_mount_problems(model: Model, service: deploy.Service) -> Iterator[str]:
     binds = []
     for mount in service.get("volumes", ()):
-        if not mount.get("target", "/").startswith("/"):
+        if mount.get("target", "/")[1:3] == ":/":
+            yield f"has the mount {mount['target']}, which means a Windows drive: use a longer volume name"
+        elif not mount.get("target", "/").startswith("/"):
             yield f"has a mount at {mount['target']}: write an absolute path"
         if mount["type"] == "bind" and os.path.isabs(mount.get("source", "")):
             binds.append(

@@ -71,6 +71,7 @@ class HostImages:
 
     def pull(self, name: str, platform: str = "") -> None:
         """Pull an image, with the user's registry logins if the docker command is installed."""
+        was_known = self.find_id(name) is not None
         if shutil.which("docker"):
             options = [f"--platform={platform}"] if platform else []
             environment = docker_environment_for_socket(self._socket)
@@ -84,7 +85,7 @@ class HostImages:
         if self.find_id(name) in catalogue.built_in_image_records():
             # The registry has failed, and a stand-in is not the user's system.
             reason = next((line for line in lines if "is not pulled" in line), "its registry has failed")
-            if parse_image_reference(name).digest_or_tag == "latest":  # the pull has not added this name
+            if was_known:  # the pull has not added this name
                 raise ImageTransferFailed(reason)
             self.engine.request_json("DELETE", f"/images/{quote(name)}")
             raise ImageTransferFailed(

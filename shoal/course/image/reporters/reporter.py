@@ -9,6 +9,7 @@ import functools
 import json
 import os
 import signal
+import subprocess
 import sys
 import traceback
 import unittest
@@ -19,6 +20,7 @@ from typing import Any
 PIPE_VARIABLE, SUBMITTED_VARIABLE = "SHOAL_TEST_REPORTS", "SHOAL_SUBMITTED_FILES"
 MESSAGE_CHARACTERS_MAX = 600
 """Keeps a usual line below PIPE_BUF, so that the lines of parallel tests do not mix."""
+STDERR_LENGTH_MAX = 200
 FOLDER = os.getcwd()
 
 
@@ -48,6 +50,10 @@ def describe_error(error: BaseException) -> str:
         if _is_in_folder(frame.filename) and not frame.filename.startswith("<")
     ]
     text = f"{type(error).__name__}: {error}"
+    if isinstance(error, subprocess.CalledProcessError) and (stderr := error.stderr):
+        # Its text has only the exit code, which does not say why a docker command has failed.
+        decoded = stderr.decode(errors="replace") if isinstance(stderr, bytes) else stderr
+        text += f"\n{decoded.strip()[-STDERR_LENGTH_MAX:]}"
     if not frames:
         return text
     place = f"{os.path.relpath(frames[-1].filename, FOLDER)}, line {frames[-1].lineno}"

@@ -69,6 +69,14 @@ def test_a_lab_that_lists_its_images_does_not_mean_the_python_of_the_grader() ->
     assert "imitation of the image python " in next(record.describe([], []))
 
 
+def test_the_teacher_is_not_told_to_list_an_image_that_she_has_listed() -> None:
+    record = GapRecord([], ["python:3.12-slim"])
+    record.record_event(build("built", "python:3.12-slim python:3.11"))
+    listed, other = record.describe([], [])
+    assert ("nor could it be pulled" in listed, "can add it" in listed) == (True, False)
+    assert "can add it" in other
+
+
 def test_the_lookups_of_a_check_are_no_gaps() -> None:
     record = GapRecord([], [])
     record.counts_lookups = False

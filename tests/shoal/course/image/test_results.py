@@ -17,7 +17,7 @@ import pytest
 from shoal.course.guest.packages import write_reporters
 from shoal.course.image import results
 from shoal.course.image.folder_files import files_that_take_over
-from shoal.course.image.reporters.reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
+from shoal.course.image.reporters.reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE, describe_error
 
 pytestmark = pytest.mark.slow
 TESTS = """
@@ -178,3 +178,11 @@ def test_a_set_up_that_hangs_fails_only_its_class() -> None:
     record.fail_current_tests("too long")
     record.fail_all_if_none_has_begun("a container has died")
     assert [case.outcome for case in record.cases.values()] == ["failed", "failed", "planned"]
+
+
+def test_the_error_of_a_failed_command_has_its_stderr() -> None:
+    with pytest.raises(subprocess.CalledProcessError) as caught:
+        subprocess.run(
+            ["sh", "-c", "echo Invalid name | tr a-z A-Z >&2; exit 125"], capture_output=True, check=True
+        )
+    assert describe_error(caught.value).endswith("exit status 125.\nINVALID NAME")
