@@ -117,6 +117,11 @@ CASES = {
         "passed",
         'waived by "docker stop db" at 3.0 s: web is down',
     ),
+    "its dependency takes ten seconds to stop": (
+        system(NEEDS_DB, STOP_DB, lasts="16s"),
+        "passed",
+        'waived by "docker stop db" at 3.0 s: web is down',
+    ),
     "a crash loop": (
         system(restarts_as(CORRUPT), KILL),
         "failed",

@@ -198,7 +198,7 @@ CASES = {
         "have never worked",
     ),
     "it breaks long after a callee's stop": (
-        served(breaks(20, CALLS_DB), STOP_DB, lasts="22s"),
+        stopping_at_once(served(breaks(20, CALLS_DB), STOP_DB, lasts="22s")),
         "undecided",
         "might have worked without",
     ),

@@ -64,6 +64,19 @@ def aftermath_s(facts: Facts) -> float:
     return max(NOTICE_S, facts.scenario.settle_s)
 
 
+def _took_effect_at(facts: Facts, change: Disturbance) -> float:
+    """Return when a change took effect. A program may serve on for the whole timeout of `docker stop`."""
+    if not change.takes_down:
+        return change.began
+    ends = [
+        end.at
+        for name in change.targets & facts.programs.keys()
+        for end in facts.programs[name].exits
+        if end.is_stopped and end.started <= change.began <= end.at
+    ]
+    return max(ends, default=change.began)
+
+
 def temporary_faults(facts: Facts, reach: Reach) -> list[Disturbance]:
     """Return the faults that have reached a subject, and have ended."""
     return [fault for fault in facts.faults if reach.includes(fault) and not fault.is_permanent]
@@ -122,7 +135,7 @@ def _explains_exit(
     facts: Facts, disturbance: Disturbance, reach: Reach, program: Program, end: ProgramExit
 ) -> bool:
     if not reach.depends_on(disturbance):
-        noticed_at = disturbance.began if disturbance.is_permanent else disturbance.ended
+        noticed_at = _took_effect_at(facts, disturbance) if disturbance.is_permanent else disturbance.ended
         if end.is_panic and program.has_worked(noticed_at, end):
             return False
         return reach.includes(disturbance) and end.at <= noticed_at + aftermath_s(facts)
@@ -203,7 +216,7 @@ def excuse_for_outage(
             if reach.depends_on(change) and change.began < recovered_by:  # it has cut the recovery short
                 doubt = Excuse(change, is_certain=False)
             continue
-        is_prompt = since <= change.began + aftermath_s(facts)
+        is_prompt = since <= _took_effect_at(facts, change) + aftermath_s(facts)
         if (
             is_prompt
             and reach.depends_on(change)
