@@ -86,7 +86,9 @@ def delay_with_jitter(bench: Bench, way: str) -> None:
     arrivals, hits = bench.stream(way, lambda _: COUNT)
     assert (numbers(arrivals), hits) == (list(range(COUNT)), COUNT)
     assert 0.28 - ROUNDING_S <= min(latencies(arrivals)) < 2 * 0.28
-    assert max(latencies(arrivals)) > 0.31
+    # The delays of close packets wander slowly, to keep their order. Only distant packets cover the range.
+    distant, _ = bench.stream(way, lambda _: 60, 60, gap_s=0.041)
+    assert max(latencies(distant)) > 0.31
 
 
 @contract("reorder", of_packets=True)
