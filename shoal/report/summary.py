@@ -265,7 +265,10 @@ def summarize_request_outcomes(samples: list[Sample]) -> str:
             f"{n} got HTTP {status}" if status else f"{n} got no answer" for status, n in failed.items()
         )
         text, missing = f"{good} succeeded, {', '.join(counts)}", "success"
-    return text + (f"; longest time without {missing}: {longest:.1f} s" if longest else "")
+    if not longest:
+        return text
+    has_ended = max(samples, key=lambda sample: sample.at).ok
+    return f"{text}; longest time without {missing}: {'' if has_ended else 'at least '}{longest:.1f} s"
 
 
 def describe_service_outages(service: ServiceResult) -> str:

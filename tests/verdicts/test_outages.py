@@ -38,6 +38,16 @@ CASES = {
         "failed",
         STILL_FAIL,
     ),
+    "it is back after the settle of its traffic": (
+        served(restarts_as(f"sleep 20; {SERVE}"), KILL, traffic=[FETCH | {"settle": "5s"}], settle="30s"),
+        "failed",
+        STILL_FAIL,
+    ),
+    "it is back within the settle of its traffic": (
+        served(restarts_as(f"sleep 20; {SERVE}"), KILL, traffic=[FETCH | {"settle": "20s"}], settle="30s"),
+        "passed",
+        "PASSED",
+    ),
     "it needs a stopped callee": (
         served(breaks(5, CALLS_DB), STOP_DB),
         "passed",

@@ -10,6 +10,7 @@ import json
 import math
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 from shoal.machine import timeouts
 from shoal.node.containers.health import health_check_from_config
@@ -51,6 +52,8 @@ class RecoveryProber:
     """When the wait began, on the clock of Shoal's timeouts, which runs slower on a busy machine."""
     _due: float = math.inf
     _announced: set[str] = field(default_factory=set)
+    _late_requests: dict[int, TrafficCheck] = field(default_factory=dict)
+    """By the index of their `traffic` entry, the requests that have already spent their `settle` in vain."""
 
     async def watch_containers(self, *, only_restarts: bool = False) -> list[CheckOutcome]:
         """Poll the containers until each is known to be up or to stay down, and return their outcomes.
@@ -138,25 +141,30 @@ class RecoveryProber:
             is_health_starting=state.get("Health", {}).get("Status") == "starting",
         )
 
+    async def try_failing_requests(
+        self, facts: Facts, traffic: BackgroundTrafficRunner, number: int, spec: ScenarioTraffic
+    ) -> None:
+        """Let failing requests spend their `settle` now, before the watch of restarted servers adds time."""
+        check = _check_of_requests(facts, traffic, number, spec)
+        if check.outcome().state == "violated":
+            check = await self._repeat(check, partial(_send_request, traffic, number))
+            if check.outcome().state == "violated":
+                self._late_requests[number] = check
+
     async def try_requests(
         self, facts: Facts, traffic: BackgroundTrafficRunner, number: int, spec: ScenarioTraffic
     ) -> list[CheckOutcome]:
         """Send the requests of an entry of `traffic` until they work, and return their outcome."""
-
-        async def send() -> Attempt:
-            return _attempt_of_request(await traffic.send_unrecorded_request(number))
-
-        attempts = sorted(
-            _attempt_of_request(sample) for sample in traffic.samples if sample.traffic == number
-        )
-        check = TrafficCheck(
-            facts=facts, spec=spec, name=spec.name, sources=spec.source_containers, attempts=attempts
-        )
+        check, late = _check_of_requests(facts, traffic, number, spec), self._late_requests.get(number)
+        # After a further exit, Docker's wait before the restart may have used up the time.
+        if late is not None and late.exit_count == check.exit_count:
+            return [replace(late, facts=facts).outcome()]
+        send = partial(_send_request, traffic, number)
         if check.outcome().state == "unchecked" and await self._start_sender(facts, check.sources[0]):
             check = replace(check, facts=await self.read_facts())
         if check.is_outdated():
-            check = replace(check, attempts=[*attempts, await send()])
-        return [await self._repeat(check, send)]
+            check = replace(check, attempts=[*check.attempts, await send()])
+        return [(await self._repeat(check, send)).outcome()]
 
     async def _start_sender(self, facts: Facts, name: str) -> bool:
         """Start a helper container again that went down with its host. Return whether that was done."""
@@ -200,10 +208,10 @@ class RecoveryProber:
             return []  # then the check of its history is unchecked, and says why
         # The key `recovery` has its own finding, but it cannot see writes that resume and then break again.
         is_left_to_key = spec.recovery is not None and (writes.attempts[-1].ok or recording.recovery.findings)
-        outcomes = [] if is_left_to_key else [await self._repeat(writes, write)]
+        outcomes = [] if is_left_to_key else [(await self._repeat(writes, write)).outcome()]
         return [*outcomes, *(reads.outcome() for reads in checks_of_reads(writes, recording.operations))]
 
-    async def _repeat(self, check: TrafficCheck, attempt: Callable[[], Awaitable[Attempt]]) -> CheckOutcome:
+    async def _repeat(self, check: TrafficCheck, attempt: Callable[[], Awaitable[Attempt]]) -> TrafficCheck:
         """Make attempts until a check holds or is waived, or until an attempt fails after `settle`."""
         spec, has_said = check.spec, False
         deadline = timeouts.Deadline(spec.settle_s)
@@ -219,7 +227,7 @@ class RecoveryProber:
             # A quick series of successes could fit between two outages.
             if check.has_failed_since_faults() and check.outcome().state != "held":
                 await self.testbed.sleep_until(latest.began + min(max(spec.every_s, POLL_S), 2 * POLL_S))
-        return check.outcome()
+        return check
 
     async def compare_answers(self, facts: Facts, watches: WatchRecorder, name: str) -> CheckOutcome:
         """Run a watch in its running containers until their answers agree, and return the outcome."""
@@ -241,6 +249,19 @@ class RecoveryProber:
 
 def _running(facts: Facts, names: Sequence[str]) -> list[str]:
     return [name for name in names if name in facts.programs and facts.programs[name].is_running]
+
+
+def _check_of_requests(
+    facts: Facts, traffic: BackgroundTrafficRunner, number: int, spec: ScenarioTraffic
+) -> TrafficCheck:
+    attempts = sorted(_attempt_of_request(sample) for sample in traffic.samples if sample.traffic == number)
+    return TrafficCheck(
+        facts=facts, spec=spec, name=spec.name, sources=spec.source_containers, attempts=attempts
+    )
+
+
+async def _send_request(traffic: BackgroundTrafficRunner, number: int) -> Attempt:
+    return _attempt_of_request(await traffic.send_unrecorded_request(number))
 
 
 def _attempt_of_request(sample: Sample) -> Attempt:

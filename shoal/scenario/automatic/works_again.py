@@ -98,6 +98,11 @@ class TrafficCheck:
         return self._works() and any(server.exits and server.is_running for server in servers)
 
     @property
+    def exit_count(self) -> int:
+        """How often the programs that this traffic needs have exited."""
+        return sum(len(self.facts.programs[name].exits) for name in self._reach.dependencies)
+
+    @property
     def _noun(self) -> str:
         return f"reads in {self.sources[0]}" if self.operation == "reads" else self.operation
 

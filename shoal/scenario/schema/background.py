@@ -106,7 +106,7 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     consistency: str | None = None
     """The guarantee that a ready client asks for. Each system has its own values."""
     port: int | None = None
-    """The TCP port of a ready client's server. By default, Shoal finds it, or takes 80 for `http`."""
+    """The TCP port of a ready client's server. Shoal finds it by itself, except for `http`."""
     carry: str | ScenarioCarry | None = None
     """With `system: http`, the token to carry, or just its JSON field."""
     user: str | None = None
@@ -136,8 +136,8 @@ class ScenarioTraffic(_Commands, frozen=True, kw_only=True):
     reads: float | None = None
     """The share of reads; by default 0.5, or 0.05 for a log. By default, a set is read only at the end."""
     settle: Seconds | None = None
-    """How long after the timeline the traffic may take to work again, and the final reads wait for a missing
-    write; by default the scenario's `settle`."""
+    """How long the traffic may take to work again once the timeline is over and the containers run, and how
+    long the final reads wait for a missing write; by default the scenario's `settle`."""
     may_stay_broken: bool = False
     """This traffic need not work again after the faults."""
     may_differ: bool | None = None

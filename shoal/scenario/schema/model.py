@@ -379,7 +379,7 @@ class Scenario(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """Crash points that sweeps omit, such as `after create /data/pid`, and ids of random faults to omit.
     Shoal adds to them when it repeats a seed after an accepted failure."""
     settings: dict[str, str] = {}
-    """Settings of all hosts, such as `{lease_s: "3"}`. `python -m shoal.node --help` lists them."""
+    """Settings of all hosts, such as `{lease_s: "3"}`. `shoal up --help` tells how to list them."""
 
     @property
     def compose_files(self) -> tuple[Path, ...]:

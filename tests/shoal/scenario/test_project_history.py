@@ -35,3 +35,4 @@ def test_an_http_error_is_an_answer() -> None:
         "1 of 3 succeeded, 1 got HTTP 503, 1 got no answer; longest time without success: 2.0 s"
     )
     assert summarize_request_outcomes(samples[1:]) == "1 of 2 answered; longest time without an answer: 1.0 s"
+    assert summarize_request_outcomes(samples[:2]).endswith("without success: at least 1.0 s")
