@@ -197,5 +197,5 @@ async def count_bytes_or_lines(process: Process) -> int:
     found = 0
     async for data in _read_chunks(process, options.words):
         found += len(data) if "-c" in options else data.count(b"\n")
-    process.stdout.write(f"{found}\n")
+    process.stdout.write(" ".join([str(found), *options.words]) + "\n")
     return 0

@@ -48,7 +48,7 @@ def test_every_program_refuses_an_option_that_it_does_not_know() -> None:
         ("grep '[' /f; echo $?", "grep: missing ]: [\n2\n"),
         ("head -n 2 /f", "ab\nB\n"),
         ("head -c 4 /f | wc -c", "4\n"),
-        ("wc -l </f", "4\n"),
+        ("wc -l </f; wc -l /f", "4\n4 /f\n"),
         ("mkdir -p /a/b; touch /a/x; ls /a; rm -r /a; ls /a", "b\nx\nls: /a: No such file or directory\n"),
         ("rm /tmp", "rm: '/tmp' is a directory\n"),
         ("[ 10 -gt 9 ] && [ ! -d /f ] && [ -f /f ] && test a != b && echo all", "all\n"),
