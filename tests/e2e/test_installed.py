@@ -143,12 +143,8 @@ def test_the_help_names_a_manual_whose_links_lead_to_installed_files(installed: 
     assert Path(places["Examples"], "partition.yaml").is_file()
     manual = Path(places["Manual"]).parent
     assert not manual.is_relative_to(ROOT)
-    pages = [page for page in manual.rglob("*.md") if page.parent.name != "contributing"]
+    pages = [*manual.rglob("*.md")]
     assert len(pages) > 40
-    pages += [
-        manual.parent / "README.md",
-        manual.parent / "SECURITY.md",
-        *manual.parent.glob("examples/**/*.md"),
-    ]
+    pages += [*manual.parent.glob("*.md"), *manual.parent.glob("examples/**/*.md")]
     links = [(page, link) for page in pages for link in re.findall(r"\]\(([^)#:\s]+)[#)]", page.read_text())]
     assert [f"{page.name}: {link}" for page, link in links if not (page.parent / link).exists()] == []
