@@ -24,7 +24,7 @@ def test_a_project_with_its_own_image_gets_as_far_as_the_kernel():
             unset SHOAL_KERNEL_SOURCE
             mkdir -p app cache/shoal; ln -s {cache_folder()}/programs cache/shoal
             printf 'FROM alpine:built-in\nRUN touch /mine' >app/Dockerfile
-            echo 'services: {{app: {{build: app}}}}' >compose.yaml
+            echo '{{name: mine, services: {{app: {{build: app}}}}}}' >compose.yaml
             echo '{{title: t, compose: compose.yaml, lasts: 1s}}' >first.yaml
             fails shoal sim first.yaml""")
     assert "SHOAL_KERNEL_SOURCE" in said

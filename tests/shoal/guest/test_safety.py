@@ -19,6 +19,7 @@ from shoal.guest.progress import Progress
 from tests.shoal.guest.processes import command_of, descendants, until
 from tests.shoal.guest.scenarios import SMALL
 from tests.support.session import build_guest_kernel
+from tests.support.warm_command import SCRIPT
 from tests.tools.machines import on
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
@@ -46,7 +47,7 @@ def test_a_run_that_reaches_a_limit_is_undecided(sh):
 )
 def test_the_kernel_is_jailed_and_ends_with_shoal(sh, number, machine):
     (sh.folder / "it.yaml").write_text(SMALL.replace("2s", "1h"))
-    command = [*(on(machine) if machine else ()), "shoal", "sim", "it.yaml"]
+    command = [*(on(machine) if machine else ()), SCRIPT, "sim", "it.yaml"]
     with subprocess.Popen(
         command, cwd=sh.folder, env=sh.environment, stdout=subprocess.PIPE, text=True
     ) as sim:

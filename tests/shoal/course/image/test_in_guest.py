@@ -8,6 +8,7 @@ import secrets
 import shlex
 import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -104,8 +105,14 @@ checks: [{name: Exit code, points: 8, conditions: [{test: "*"}]}]
     assert (points_of(found), found["marks"][1]["seen"].splitlines()[0]) == ("10?8", "stale")
 
 
-def test_her_image_comes_from_her_engine_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    name, engine = f"course/base:{secrets.token_hex(4)}", Terminal(tmp_path / "engine")
+@pytest.fixture
+def engine():
+    with tempfile.TemporaryDirectory(prefix="shoal-") as name:  # a short path, for sockets lie in it
+        yield Terminal(Path(name))
+
+
+def test_her_image_comes_from_her_engine_once(tmp_path: Path, engine, monkeypatch) -> None:
+    name = f"course/base:{secrets.token_hex(4)}"
     lab = f"title: Base\nsubmission: {{tag: app}}\nimages: [{name}]\n"
     lab += "tests: {command: docker run app, points: 2}"
     write_files({"lab.yaml": lab.encode()}, tmp_path / "lab")
