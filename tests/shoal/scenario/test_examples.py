@@ -15,6 +15,7 @@ from tests.support.choice import one_in, sampled
 FOLDER = Path(__file__).parents[3] / "examples"
 EXAMPLES = sorted(FOLDER.glob("*.yaml"))
 """Those in folders have programs of their own: tests/e2e/test_live_scenarios.py plays them."""
+NO_SCENARIOS = {*FOLDER.glob("**/compose.yaml"), FOLDER / "sites/three-regions.yaml"}
 
 
 def why(result: Result) -> str:
@@ -38,7 +39,7 @@ def test_an_example_plays_as_it_says(file: Path) -> None:
 
 @pytest.mark.parametrize(
     "file",
-    one_in(4, sorted({*FOLDER.glob("**/*.yaml")} - {*FOLDER.glob("**/compose.yaml")})),
+    one_in(4, sorted({*FOLDER.glob("**/*.yaml")} - NO_SCENARIOS)),
     ids=lambda file: file.stem,
 )
 def test_an_example_says_first_what_to_expect(file: Path) -> None:

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from shoal.node.chaos.faults import Direction, Scope, TrafficAttributes
-from shoal.node.chaos.underlay import FaultyUnderlay
+from shoal.node.chaos.delayed_sender import DelayedSender
 from shoal.node.containers.supervisor import ContainerSupervisor
 from shoal.node.datapath import switchboard
 from shoal.node.datapath.switchboard import Switchboard
@@ -173,17 +173,17 @@ def one_way_partition(stack: ExitStack) -> None:
 def late_datagrams_vanish(stack: ExitStack) -> None:
     """A fault that delays datagrams loses every third of them."""
 
-    def make(later: Any) -> Any:
+    def make(hold: Any) -> Any:
         count = 0
 
-        def forgetful(self: FaultyUnderlay, verdict: Any, datagram: bytes, act: Any) -> Any:
+        def forgetful(self: DelayedSender, until: float, datagram: bytes, act: Any, copies: int = 1) -> Any:
             nonlocal count
             count += 1
-            return later(self, verdict, datagram, act if count % 3 else nothing)
+            return hold(self, until, datagram, act if count % 3 else nothing, copies)
 
         return forgetful
 
-    swap(stack, FaultyUnderlay, "_call_after_delay", make)
+    swap(stack, DelayedSender, "hold", make)
 
 
 # -- what is given back ---------------------------------------------------------------------------

@@ -26,8 +26,8 @@ timeline:
   - {at: 20s, do: run, name: more3, container: {on: node-3, network: web}}
   - {at: 21s, do: remove, container: more1}
   - {at: 26s, do: store-unavailable, on: [node-1], for: 5s}
-  - {at: 27s, do: stop, container: web1}
   - {at: 27s, do: remove, container: more3}
   - {at: 28s, do: run, name: more4, container: {on: node-2, network: web}}
+  - {at: 28s, do: stop, container: web1}  # after the other changes, because it takes ten seconds
   - {at: 35s, do: kill, node: node-2}
   - {at: 44s, do: expect, from: web3, resolves: web2, addresses: []}

@@ -84,7 +84,11 @@ class World:
     def connect_tunnel(self, _node: str, _container: str, tunnel: socket.socket, *_address: object) -> None:
         near, far = socket.socketpair()
         with near:
-            os.dup2(near.fileno(), tunnel.fileno(), inheritable=False)
+            try:
+                os.dup2(near.fileno(), tunnel.fileno(), inheritable=False)
+            except OSError:  # the session has closed the tunnel while a thread of its driver was opening it
+                far.close()
+                raise
         threading.Thread(target=SERVERS[self.case.system](self.store, far).serve, daemon=True).start()
 
     def was_container_host_killed(self, _name: str) -> bool:
