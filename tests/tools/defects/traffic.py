@@ -7,8 +7,8 @@ from typing import Any
 
 import msgspec
 
-from shoal.node.chaos.faults import Direction, Scope, TrafficAttributes
 from shoal.node.chaos.delayed_sender import DelayedSender
+from shoal.node.chaos.faults import Direction, Scope, TrafficAttributes
 from shoal.node.containers.supervisor import ContainerSupervisor
 from shoal.node.datapath import switchboard
 from shoal.node.datapath.switchboard import Switchboard
