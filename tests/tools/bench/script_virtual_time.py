@@ -150,9 +150,12 @@ def start_ms() -> float:
                 swarm.run(f"{image}-{number}", *command, image=image)
             swarm.sleep(1)
 
+        def cost_s(image: str, *command: str) -> float:
+            gc.collect()  # a full collection would shift the result by a third, up or down
+            return cpu.spent_s(lambda: starts(image, *command))
+
         swarm.run("first", "python", "-c", "pass", image="python")
-        python = cpu.spent_s(lambda: starts("python", "python", "-c", "pass"))
-        return 1000 * (python - cpu.spent_s(lambda: starts("alpine", "true"))) / STARTS
+        return 1000 * (cost_s("python", "python", "-c", "pass") - cost_s("alpine", "true")) / STARTS
 
 
 if __name__ == "__main__":
