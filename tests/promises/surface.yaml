@@ -346,8 +346,8 @@ declared:
       --isolation: [choice read-committed, choice read-uncommitted, choice repeatable-read, choice serializable, choice snapshot-isolation, choice strict-serializable,
         choice strong-session-serializable, choice strong-session-snapshot-isolation, choice strong-snapshot-isolation, value]
       --json: [flag]
-      --model: [choice cas-register, choice counter, choice list-append, choice lock, choice log, choice mutex, choice queue, choice register, choice rw-register,
-        choice set, choice total-queue, value]
+      --model: [choice cas-register, choice causal, choice counter, choice list-append, choice lock, choice log, choice mutex, choice queue, choice register, choice
+          rw-register, choice set, choice total-queue, value]
     kill:
       '#1': [required, value]
       --for: [value]
@@ -364,7 +364,7 @@ declared:
         --json: [flag]
       new:
         '#1': [required, value]
-        --kind: [choice commands, choice program, value]
+        --kind: [choice commands, choice image, choice program, value]
         --like: ['= ', value]
       replay:
         '#1': [value]
@@ -381,6 +381,7 @@ declared:
         --until: [value]
       run:
         '#1': [value]
+        --build-kernel: [flag]
         --in-containers: [flag]
         --json: [flag]
         --name: [$SHOAL_CLUSTER, = default, value]
@@ -550,12 +551,13 @@ declared:
       --name: [$SHOAL_CLUSTER, = default, value]
     trace:
       '#1': [required, value]
-      '#2': [required, value]
+      '#2': [value]
       --json: [flag]
       --name: [$SHOAL_CLUSTER, = default, value]
     try:
       '#1': [repeats, value]
       --accept: [repeats, value]
+      --all-tests: [flag]
       --budget: [= 1h, value]
       --copies: [= 5, value]
       --fail-on: [= broken, choice broken, choice fails, choice hangs, choice warnings, value]
@@ -592,6 +594,7 @@ declared:
       --seed: [value]
       --set: [repeats, value]
       --simulated: [flag]
+      --sites: [value]
       --tls: [flag]
       -d: [flag]
     wait:
@@ -612,7 +615,7 @@ declared:
       .: [is object]
       aim: [= "", is string]
       checks:
-        .: [is array, required]
+        .: [is array]
         '[]':
           .: [is object]
           after:
@@ -626,6 +629,7 @@ declared:
                 .: [is null, is object]
                 container: [= "", is string]
                 field: [is string, required]
+                keys: [= false, is boolean]
                 network: [= "", is string]
                 'on': [= "", is string]
                 service: [= "", is string]
@@ -635,8 +639,53 @@ declared:
               at_most:
                 '*': [is number]
                 .: [is object]
+              below: [is integer, is null]
+              chaos: &id015
+                .: [is array]
+                '[]':
+                  .: [is object]
+                  command:
+                    .: [is array]
+                    '[]': [is string]
+                  containers:
+                    .: [is array]
+                    '[]': [is string]
+                  coordinators:
+                    .: [is array]
+                    '[]': [is string]
+                  disk: [choice ext4, choice strict, is null]
+                  do: &id021
+                    .: [is array]
+                    '[]': [choice auto, choice bridge, choice clock-skew, choice command, choice crash-point, choice delay, choice duplicate, choice failing-disk,
+                      choice full-disk, choice kill, choice lose-files, choice loss, choice one-way, choice partition, choice pause, choice power-failure, choice
+                        reorder, choice replace, choice restart, choice ring, choice slow-disk]
+                  every: [is array]
+                  for: [is array, is null]
+                  from: [is string]
+                  nodes:
+                    .: [is array]
+                    '[]': [is string]
+                  pick:
+                    .: [is array, is null]
+                    '[]': [choice all, choice majority, choice minority, choice one]
+                  replace:
+                    .: [is array, is null]
+                    '[]': [is string]
+                  runs_in: [= "", is string]
+                  undo:
+                    .: [is array]
+                    '[]': [is string]
+                  until: [is null, is string]
+                  with:
+                    .: [is array]
+                    '[]': [choice failing-disk, choice full-disk]
+                  without: &id022
+                    .: [is array]
+                    '[]': [choice bridge, choice command, choice crash-point, choice delay, choice failing-disk, choice full-disk, choice kill, choice loss, choice
+                        one-way, choice partition, choice pause, choice power-failure, choice replace, choice restart, choice slow-disk]
               contains: [= "", is string]
               fact: [= "", is string]
+              for: [is string]
               hint: [= "", is string]
               inspect: *id005
               invariants:
@@ -645,11 +694,11 @@ declared:
               is: [is boolean, is integer, is null, is string]
               is_not: [is boolean, is integer, is null, is string]
               run: [= "", is string]
-              steps: &id018
+              steps: &id019
                 .: [is array]
                 '[]':
                   .: [is object]
-                  do answer: &id026
+                  do answer: &id029
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -711,7 +760,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do bandwidth: &id027
+                  do bandwidth: &id030
                     at: [is string, required]
                     bits_per_second: [is number, required]
                     containers:
@@ -816,12 +865,12 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do create-network: &id028
+                  do create-network: &id031
                     at: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
                     name: [is string, required]
-                    network: &id016
+                    network: &id017
                       .: [is object]
                       alias: [= "", is string]
                       driver: [= "overlay", is string]
@@ -885,7 +934,7 @@ declared:
                         .: [is array]
                         '[]': [is string]
                       replicas: [is integer, is null]
-                      restart_policy: &id017
+                      restart_policy: &id018
                         .: [is null, is object]
                         condition: [= "any", choice any, choice none, choice on-failure]
                         delay: [is string]
@@ -905,7 +954,7 @@ declared:
                       stop_grace_period: [is string]
                       update_config: *id007
                       user: [= "", is string]
-                  do damage: &id031
+                  do damage: &id034
                     at: [is string, required]
                     container: [is string, required]
                     file: [is string, required]
@@ -941,7 +990,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do delay-call: &id032
+                  do delay-call: &id035
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1040,7 +1089,7 @@ declared:
                     ids:
                       .: [is array]
                       '[]': [is string]
-                  do hold-reply: &id033
+                  do hold-reply: &id036
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1097,7 +1146,7 @@ declared:
                       when: [choice after, choice before, is null]
                       within: [is string]
                     power: [= false, is boolean]
-                  do lose-reply: &id034
+                  do lose-reply: &id037
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1129,7 +1178,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do lose-request: &id035
+                  do lose-request: &id038
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1161,7 +1210,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do loss: &id036
+                  do loss: &id039
                     at: [is string, required]
                     burst: [= 1.0, is number]
                     containers:
@@ -1190,7 +1239,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do mtu: &id037
+                  do mtu: &id040
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1225,6 +1274,9 @@ declared:
                       .: [is array]
                       '[]': [is string]
                     direction: [= "both", choice both, choice incoming, choice outgoing]
+                    except:
+                      .: [is array, is null]
+                      '[]': [is string]
                     flap: [is string]
                     flows: [= "all", choice all, choice established, choice new, choice payload]
                     for: [is string, required]
@@ -1256,7 +1308,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do pause: &id038
+                  do pause: &id041
                     at: [is string, required]
                     container: [= "", is string]
                     containers:
@@ -1270,7 +1322,7 @@ declared:
                       '[]': [is string]
                     optional: [= false, is boolean]
                     pick: [choice all, choice majority, choice minority, choice one, is null]
-                  do port-dead: &id039
+                  do port-dead: &id042
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1303,13 +1355,13 @@ declared:
                     container: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
-                  do remove-network: &id040
+                  do remove-network: &id043
                     at: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
                     name: [is string, required]
                     'on': [is string, required]
-                  do remove-node: &id041
+                  do remove-node: &id044
                     at: [is string, required]
                     fails: [= "", is string]
                     force: [= false, is boolean]
@@ -1351,7 +1403,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do restart: &id042
+                  do restart: &id045
                     at: [is string, required]
                     container: [= "", is string]
                     containers:
@@ -1359,6 +1411,7 @@ declared:
                       '[]': [is string]
                     id: [= "", is string]
                     loses_files: [= false, is boolean]
+                    new_container: [= false, is boolean]
                     node: [= "", is string]
                     nodes:
                       .: [choice all, choice majority, choice minority, choice one, is array]
@@ -1366,7 +1419,7 @@ declared:
                     optional: [= false, is boolean]
                     pick: [choice all, choice majority, choice minority, choice one, is null]
                   do rollback: *id011
-                  do run: &id043
+                  do run: &id046
                     at: [is string, required]
                     container:
                       .: [is object, required]
@@ -1402,7 +1455,7 @@ declared:
                     fails: [= "", is string]
                     id: [= "", is string]
                     name: [is string, required]
-                  do scale: &id044
+                  do scale: &id047
                     at: [is string, required]
                     fails: [= "", is string]
                     id: [= "", is string]
@@ -1437,7 +1490,7 @@ declared:
                     to:
                       .: [is array]
                       '[]': [is string]
-                  do start: &id045
+                  do start: &id048
                     at: [is string, required]
                     container: [= "", is string]
                     containers:
@@ -1454,7 +1507,7 @@ declared:
                     at: [is string, required]
                     container: [is string, required]
                     id: [= "", is string]
-                  do store-member-lost: &id046
+                  do store-member-lost: &id049
                     at: [is string, required]
                     containers:
                       .: [is array]
@@ -1484,7 +1537,7 @@ declared:
                       '[]': [is string]
                   do store-slow: *id012
                   do store-unavailable: *id010
-                  do update-node: &id047
+                  do update-node: &id050
                     at: [is string, required]
                     availability: [choice active, choice drain, choice pause, is null]
                     fails: [= "", is string]
@@ -1524,24 +1577,46 @@ declared:
                     until: [is string, required]
                     within: [is string]
                   do watch-stalled: *id010
-              traffic: &id019
+              test: [= "", is string]
+              traffic: &id020
                 .: [is array]
                 '[]':
                   .: [is object]
                   acquire: &id014
                     .: [is array, is null, is object, is string]
                     '[]': [is string]
+                    absent:
+                      .: [is array, is integer, is null, is string]
+                      '[]': [is integer]
+                    body: [is null, is string]
                     command:
-                      .: [is array, is string, required]
+                      .: [is array, is string]
                       '[]': [is string]
-                    failed: [= "", is string]
-                    ok: [= "", is string]
+                    failed:
+                      .: [= "", is array, is integer, is string]
+                      '[]': [is integer]
+                    get: [is null, is string]
+                    headers:
+                      '*': [is string]
+                      .: [is null, is object]
+                    json: [is null, is object]
+                    ok:
+                      .: [= "", is array, is integer, is string]
+                      '[]': [is integer]
+                    patch: [is null, is string]
+                    post: [is null, is string]
+                    put: [is null, is string]
+                    value: [is null, is string]
                     values: [= "", is string]
                   add: *id014
                   append: *id014
                   appends: [is integer, is null]
                   begin: *id014
                   body: [is null, is string]
+                  carry:
+                    .: [first, is null, is object, is string]
+                    field: [= "", is string]
+                    header: [= "", is string]
                   cas: *id014
                   client:
                     .: [is array, is null, is object]
@@ -1571,8 +1646,8 @@ declared:
                   may_lose: [is integer, is null, is string]
                   may_stay_broken: [= false, is boolean]
                   method: [choice DELETE, choice GET, choice HEAD, choice OPTIONS, choice PATCH, choice POST, choice PUT, is null]
-                  model: &id015 [= "", 'choice ', choice cas-register, choice counter, choice list-append, choice lock, choice log, choice queue, choice register,
-                    choice set, choice total-queue]
+                  model: &id016 [= "", 'choice ', choice cas-register, choice causal, choice counter, choice list-append, choice lock, choice log, choice queue, choice
+                      register, choice set, choice total-queue]
                   password: [is null, is string]
                   pause: [is null, is string]
                   port: [is integer, is null]
@@ -1586,12 +1661,13 @@ declared:
                   status:
                     .: [is array, is integer, is null]
                     '[]': [is integer]
-                  system: [= "", 'choice ', choice consul, choice etcd, choice mariadb, choice mongodb, choice mysql, choice nats, choice postgres, choice redis,
-                    choice zookeeper]
+                  system: [= "", 'choice ', choice consul, choice etcd, choice http, choice mariadb, choice mongodb, choice mysql, choice nats, choice postgres, choice
+                      redis, choice zookeeper]
                   timeout: [is null, is string]
                   to: [= "", is string]
                   user: [is null, is string]
                   write: *id014
+              tries: [= 1, is integer]
               why: [= "", is string]
               without:
                 .: [is array, is null]
@@ -1613,47 +1689,11 @@ declared:
         accept:
           .: [is array]
           '[]': [is string]
-        chaos:
-          .: [is array]
-          '[]':
-            .: [is object]
-            command:
-              .: [is array]
-              '[]': [is string]
-            containers:
-              .: [is array]
-              '[]': [is string]
-            disk: [choice ext4, choice strict, is null]
-            do: &id020
-              .: [is array]
-              '[]': [choice auto, choice bridge, choice clock-skew, choice command, choice crash-point, choice delay, choice duplicate, choice failing-disk, choice
-                  full-disk, choice kill, choice lose-files, choice loss, choice one-way, choice partition, choice pause, choice power-failure, choice reorder, choice
-                  restart, choice ring, choice slow-disk]
-            every: [is array]
-            for: [is array, is null]
-            from: [is string]
-            nodes:
-              .: [is array]
-              '[]': [is string]
-            pick:
-              .: [is array, is null]
-              '[]': [choice all, choice majority, choice minority, choice one]
-            runs_in: [= "", is string]
-            undo:
-              .: [is array]
-              '[]': [is string]
-            until: [is null, is string]
-            with:
-              .: [is array]
-              '[]': [choice failing-disk, choice full-disk]
-            without: &id021
-              .: [is array]
-              '[]': [choice bridge, choice command, choice crash-point, choice delay, choice failing-disk, choice full-disk, choice kill, choice loss, choice one-way,
-                choice partition, choice pause, choice power-failure, choice restart, choice slow-disk]
+        chaos: *id015
         compose:
           .: [= "", is array, is string]
           '[]': [is string]
-        containers: &id022
+        containers: &id023
           '*':
             .: [is object]
             address: [= "", is string]
@@ -1691,6 +1731,7 @@ declared:
             .: [is array, is string]
             '[]': [is string]
           .: [is object]
+        etcd_site: [= "", is string]
         finding:
           .: [is null, is object]
           callee: [= "", is string]
@@ -1709,7 +1750,7 @@ declared:
         invariants:
           .: [is array]
           '[]': [is string]
-        judge: &id023
+        judge: &id024
           .: [is array]
           '[]':
             .: [is object]
@@ -1719,9 +1760,26 @@ declared:
               .: [is array]
               '[]': [is string]
             counted: [= "containers", choice containers, choice lines]
-            model: *id015
+            model: *id016
             printed: [= "", is string]
         lasts: [is string]
+        links: &id025
+          .: [is array]
+          '[]':
+            .: [is object]
+            bandwidth: [is null, is number, is string]
+            between:
+              .: [is array]
+              '[]': [is string]
+            delay: [is null, is string]
+            from: [= "", is string]
+            jitter: [is null, is string]
+            loss: [is null, is number, is string]
+            mtu: [is integer, is null]
+            queue: [is integer, is null, is string]
+            round_trip: [is null, is string]
+            to: [= "", is string]
+        machine_site: [= "", is string]
         may_crash:
           .: [= false, is array, is boolean]
           '[]': [is string]
@@ -1734,8 +1792,8 @@ declared:
         may_stay_down:
           .: [= false, is array, is boolean]
           '[]': [is string]
-        networks: &id024
-          '*': *id016
+        networks: &id026
+          '*': *id017
           .: [is object]
         nodes: [= 3, is integer]
         place:
@@ -1744,6 +1802,10 @@ declared:
             '[]': [is string]
           .: [is object]
         recovery: [is string]
+        restart_on_failure:
+          .: [is array]
+          '[]': [is string]
+        round_trips: [= "", is string]
         services:
           '*':
             .: [is object]
@@ -1773,7 +1835,7 @@ declared:
               .: [is array]
               '[]': [is string]
             replicas: [is integer, is null]
-            restart_policy: *id017
+            restart_policy: *id018
             rollback_config: *id007
             secrets:
               '*': [is string]
@@ -1797,12 +1859,21 @@ declared:
               .: [is array, required]
               '[]': [is string]
             within: [is string]
+        sites: &id028
+          '*':
+            .: [is array, is integer, is object]
+            '[]': [is string]
+            hosts:
+              .: [is array, is integer, required]
+              '[]': [is string]
+            region: [= "", is string]
+          .: [is object]
         spare:
           .: [is array]
           '[]': [is string]
-        timeline: *id018
+        timeline: *id019
         title: [is string, required]
-        traffic: *id019
+        traffic: *id020
         variables:
           '*':
             .: [is array]
@@ -1828,6 +1899,12 @@ declared:
         .: [is object]
       hints:
         .: [is array]
+        '[]': [is string]
+      images:
+        .: [is array]
+        '[]': [is string]
+      packages:
+        .: [is array, is string]
         '[]': [is string]
       promises:
         '*': [is string]
@@ -1882,6 +1959,7 @@ declared:
                 or_end: [= false, is boolean]
                 rising: [= "", is string]
                 silent: [= "", is string]
+                timeout: [is string]
                 times: [= 1, is integer]
                 unique: [= "", is string]
                 why: [= "", is string]
@@ -1981,6 +2059,27 @@ declared:
           workload: [= "echo", is string]
         .: [is object]
       silent: [= "", is string]
+      submission:
+        .: [is array, is object]
+        '[]':
+          .: [is object]
+          context: [= ".", is string]
+          dockerfile: [= "Dockerfile", is string]
+          tag: [= "submission", is string]
+        context: [= ".", is string]
+        dockerfile: [= "Dockerfile", is string]
+        tag: [= "submission", is string]
+      tests:
+        .: [is null, is object]
+        command: [is string, required]
+        junit: [= "", is string]
+        packages:
+          .: [is array, is null, is string]
+          '[]': [is string]
+        points:
+          '*': [is integer]
+          .: [is integer, is object]
+        timeout: [is string]
       title: [is string, required]
       vary:
         '*':
@@ -2003,8 +2102,11 @@ declared:
           containers:
             .: [is array]
             '[]': [is string]
+          coordinators:
+            .: [is array]
+            '[]': [is string]
           disk: [choice ext4, choice strict, is null]
-          do: *id020
+          do: *id021
           every: [is array]
           for: [is array, is null]
           from: [= "0s", is string]
@@ -2014,6 +2116,9 @@ declared:
           pick:
             .: [is array, is null]
             '[]': [choice all, choice majority, choice minority, choice one]
+          replace:
+            .: [is array, is null]
+            '[]': [is string]
           runs_in: [= "", is string]
           undo:
             .: [is array]
@@ -2022,16 +2127,17 @@ declared:
           with:
             .: [is array]
             '[]': [choice failing-disk, choice full-disk]
-          without: *id021
+          without: *id022
       compose:
         .: [= "", is array, is string]
         '[]': [is string]
-      containers: *id022
+      containers: *id023
       data:
         '*':
           .: [is array, is string]
           '[]': [is string]
         .: [is object]
+      etcd_site: [= "", is string]
       finding:
         .: [is null, is object]
         callee: [= "", is string]
@@ -2051,8 +2157,10 @@ declared:
       invariants:
         .: [is array]
         '[]': [is string]
-      judge: *id023
+      judge: *id024
       lasts: [= "0s", is string]
+      links: *id025
+      machine_site: [= "", is string]
       may_crash:
         .: [= false, is array, is boolean]
         '[]': [is string]
@@ -2065,7 +2173,7 @@ declared:
       may_stay_down:
         .: [= false, is array, is boolean]
         '[]': [is string]
-      networks: *id024
+      networks: *id026
       nodes: [= 3, is integer]
       place:
         '*':
@@ -2073,6 +2181,10 @@ declared:
           '[]': [is string]
         .: [is object]
       recovery: [= "15s", is string]
+      restart_on_failure:
+        .: [is array]
+        '[]': [is string]
+      round_trips: [= "", is string]
       services:
         '*':
           .: [is object]
@@ -2090,7 +2202,7 @@ declared:
             '*': [is string]
             .: [is object]
           files: [= "", is string]
-          healthcheck: &id029
+          healthcheck: &id032
             .: [is null, is object]
             interval: [= "30s", is string]
             retries: [= 3, is integer]
@@ -2108,13 +2220,13 @@ declared:
             .: [is array]
             '[]': [is string]
           replicas: [is integer, is null]
-          restart_policy: &id030
+          restart_policy: &id033
             .: [is null, is object]
             condition: [= "any", choice any, choice none, choice on-failure]
             delay: [= "5s", is string]
             max_attempts: [= 0, is integer]
             window: [= "0s", is string]
-          rollback_config: &id025
+          rollback_config: &id027
             .: [is null, is object]
             delay: [= "0s", is string]
             failure_action: [= "pause", choice continue, choice pause, choice rollback]
@@ -2126,7 +2238,7 @@ declared:
             '*': [is string]
             .: [is object]
           stop_grace_period: [= "10s", is string]
-          update_config: *id025
+          update_config: *id027
           user: [= "", is string]
         .: [is object]
       settings:
@@ -2144,6 +2256,7 @@ declared:
             .: [is array, required]
             '[]': [is string]
           within: [= "30s", is string]
+      sites: *id028
       spare:
         .: [is array]
         '[]': [is string]
@@ -2151,9 +2264,9 @@ declared:
         .: [is array]
         '[]':
           .: [is object]
-          do answer: *id026
+          do answer: *id029
           do backends-kept: *id010
-          do bandwidth: *id027
+          do bandwidth: *id030
           do clock-skew:
             at: [is string, required]
             containers:
@@ -2198,7 +2311,7 @@ declared:
               '[]': [is string]
           do connect: *id008
           do corrupt: *id009
-          do create-network: *id028
+          do create-network: *id031
           do create-service:
             at: [is string, required]
             fails: [= "", is string]
@@ -2221,7 +2334,7 @@ declared:
                 '*': [is string]
                 .: [is object]
               files: [= "", is string]
-              healthcheck: *id029
+              healthcheck: *id032
               image: [= "alpine", is string]
               max_replicas_per_node: [= 0, is integer]
               mode: [= "replicated", choice global, choice replicated]
@@ -2233,15 +2346,15 @@ declared:
                 .: [is array]
                 '[]': [is string]
               replicas: [is integer, is null]
-              restart_policy: *id030
-              rollback_config: *id025
+              restart_policy: *id033
+              rollback_config: *id027
               secrets:
                 '*': [is string]
                 .: [is object]
               stop_grace_period: [= "10s", is string]
-              update_config: *id025
+              update_config: *id027
               user: [= "", is string]
-          do damage: *id031
+          do damage: *id034
           do delay:
             at: [is string, required]
             containers:
@@ -2271,7 +2384,7 @@ declared:
             to:
               .: [is array]
               '[]': [is string]
-          do delay-call: *id032
+          do delay-call: *id035
           do disconnect: *id008
           do disk:
             at: [is string, required]
@@ -2339,7 +2452,7 @@ declared:
             ids:
               .: [is array]
               '[]': [is string]
-          do hold-reply: *id033
+          do hold-reply: *id036
           do kill:
             at: [is string, required]
             container: [= "", is string]
@@ -2365,10 +2478,10 @@ declared:
               when: [choice after, choice before, is null]
               within: [= "10s", is string]
             power: [= false, is boolean]
-          do lose-reply: *id034
-          do lose-request: *id035
-          do loss: *id036
-          do mtu: *id037
+          do lose-reply: *id037
+          do lose-request: *id038
+          do loss: *id039
+          do mtu: *id040
           do name-server-silent: *id010
           do partition:
             at: [is string, required]
@@ -2376,6 +2489,9 @@ declared:
               .: [is array]
               '[]': [is string]
             direction: [= "both", choice both, choice incoming, choice outgoing]
+            except:
+              .: [is array, is null]
+              '[]': [is string]
             flap: [= "0s", is string]
             flows: [= "all", choice all, choice established, choice new, choice payload]
             for: [is string, required]
@@ -2407,15 +2523,15 @@ declared:
             to:
               .: [is array]
               '[]': [is string]
-          do pause: *id038
-          do port-dead: *id039
+          do pause: *id041
+          do port-dead: *id042
           do remove:
             at: [is string, required]
             container: [is string, required]
             fails: [= "", is string]
             id: [= "", is string]
-          do remove-network: *id040
-          do remove-node: *id041
+          do remove-network: *id043
+          do remove-node: *id044
           do remove-service: *id011
           do reorder:
             at: [is string, required]
@@ -2446,20 +2562,20 @@ declared:
             to:
               .: [is array]
               '[]': [is string]
-          do restart: *id042
+          do restart: *id045
           do rollback: *id011
-          do run: *id043
-          do scale: *id044
+          do run: *id046
+          do scale: *id047
           do slow-node: *id012
-          do start: *id045
+          do start: *id048
           do stop:
             at: [is string, required]
             container: [is string, required]
             id: [= "", is string]
-          do store-member-lost: *id046
+          do store-member-lost: *id049
           do store-slow: *id012
           do store-unavailable: *id010
-          do update-node: *id047
+          do update-node: *id050
           do update-service:
             at: [is string, required]
             command:
@@ -2473,7 +2589,7 @@ declared:
               .: [is object]
             fails: [= "", is string]
             force: [= false, is boolean]
-            healthcheck: *id029
+            healthcheck: *id032
             id: [= "", is string]
             image: [= "", is string]
             'on': [= "", is string]
@@ -2490,7 +2606,7 @@ declared:
             within: [= "1m", is string]
           do watch-stalled: *id010
       title: [is string]
-      traffic: *id019
+      traffic: *id020
       variables:
         '*':
           .: [is array]
@@ -2515,7 +2631,7 @@ declared:
       .: [is object]
       action: [is string, required]
       at: [is null, is string, required]
-      calls: &id048
+      calls: &id051
         .: [is array]
         '[]':
           .: [is object]
@@ -2528,6 +2644,11 @@ declared:
       containers:
         '*': [is integer]
         .: [= 0, is integer, is object]
+      delays:
+        .: [is object]
+        delay_s: [= 0.0, is number]
+        delivered: [= 0, is integer]
+        late_s: [= 0.0, is number]
       drops:
         .: [is array]
         '[]':
@@ -2565,6 +2686,15 @@ declared:
         transmitted_bytes: [is integer, required]
       kind: [is string, required]
       lan_address: [is string, required]
+      links:
+        .: [is array]
+        '[]':
+          .: [is object]
+          bytes: [= 0, is integer]
+          destination: [is string, required]
+          drops: [= 0, is integer]
+          packets: [= 0, is integer]
+          source: [is string, required]
       members:
         .: [is array]
         '[]': [is string]
@@ -2575,7 +2705,7 @@ declared:
       sequence: [is integer, required]
       started: [is string, required]
       status: [choice offline, choice online, required]
-      store: *id048
+      store: *id051
       store_connected: [= false, is boolean]
       tasks:
         '*':
@@ -2657,7 +2787,7 @@ declared:
           text: ['#2', required]
         .: [apart, code, facts, is_late, is_unsent, status, streams, text]
       Swarm:
-        .: [containers, faults, finish, heal, hosts, is_simulated, logs, now, random, seed, story, verdict]
+        .: [containers, faults, finish, heal, hosts, is_simulated, logs, now, random, seed, sites, story, verdict]
         compose:
           ():
             .: ['**']
@@ -2755,6 +2885,7 @@ declared:
               .: [is object]
               at: [is number]
               ends_the_run: [is boolean]
+              exact_id: [is string]
               follows_first_start: [is boolean]
               id: [is string]
               subject: [is string]
@@ -2762,7 +2893,7 @@ declared:
           allowed:
             .: [is array]
             '[]': [is string]
-          answers: &id061
+          answers: &id064
             .: [is array]
             '[]':
               .: [is object]
@@ -2783,7 +2914,7 @@ declared:
               location: [is string]
               message: [is string]
               must_be_reached: [is boolean]
-          broken: &id051
+          broken: &id054
             .: [is array]
             '[]':
               .: [is object]
@@ -2801,7 +2932,7 @@ declared:
                   what: [is string]
                   who: [is string]
               exit_digest: [is string]
-              harm: &id049
+              harm: &id052
                 .: [is null, is object]
                 first_start_files:
                   .: [is array]
@@ -2822,6 +2953,14 @@ declared:
               kind: [is string]
               labelled: [is string]
               name: [is string]
+              names:
+                .: [is array]
+                '[]':
+                  .: [is object]
+                  cause: [is string]
+                  kind: [is string]
+                  place: [is string]
+                  symptom: [is string]
               packets:
                 .: [is array]
                 '[]':
@@ -2849,14 +2988,14 @@ declared:
               detail: [is string]
               state: [choice held, choice unchecked, choice violated, choice waived]
               subject: [is string]
-              verdict: &id053
+              verdict: &id056
                 .: [is object]
                 discounted:
                   .: [is array]
                   '[]':
                     .: [is object]
                     cause: [is string]
-                    finding: &id050
+                    finding: &id053
                       .: [is object]
                       at: [is number]
                       cause: [is string]
@@ -2871,7 +3010,7 @@ declared:
                           what: [is string]
                           who: [is string]
                       exit_digest: [is string]
-                      harm: *id049
+                      harm: *id052
                       is_certain: [is boolean]
                       is_unknown: [is boolean]
                       judged_as: [is string]
@@ -2884,6 +3023,14 @@ declared:
                         choice recovery, choice refused value, choice removed element, choice replicas differ, choice skipped message, choice stale value, choice
                           step, choice traffic, choice two holders, choice two messages, choice two senders, choice undecided, choice unexpected answer, choice value
                           from nowhere, choice watch, choice wrong echo, choice wrong order, choice wrong sum]
+                      names:
+                        .: [is array]
+                        '[]':
+                          .: [is object]
+                          cause: [is string]
+                          kind: [is string]
+                          place: [is string]
+                          symptom: [is string]
                       operations:
                         .: [is array]
                         '[]':
@@ -2917,7 +3064,7 @@ declared:
                     reason: [is string]
                 findings:
                   .: [is array]
-                  '[]': *id050
+                  '[]': *id053
                 undecided:
                   .: [is array]
                   '[]': [is string]
@@ -2925,12 +3072,18 @@ declared:
           coverage:
             .: [is null, is object]
             absences: [is integer]
+            confirmed: [is integer]
+            coordinator_faults: [is integer]
+            crashes: [is integer]
             drawn_kinds:
               .: [is array]
               '[]': [is string]
             effective_kinds:
               .: [is array]
               '[]': [is string]
+            failovers:
+              '*': [is integer]
+              .: [is object]
             hit_points:
               .: [is array]
               '[]': [is string]
@@ -2939,6 +3092,11 @@ declared:
             never_drawn:
               .: [is array]
               '[]': [is string]
+            power_failures: [is integer]
+            replacements: [is integer]
+            restarted:
+              '*': [is string]
+              .: [is object]
             seen_points:
               .: [is array]
               '[]': [is string]
@@ -2946,6 +3104,11 @@ declared:
               .: [is array]
               '[]': [is string]
             went_on: [is integer]
+          delays:
+            .: [is null, is object]
+            delay_s: [is number]
+            delivered: [is integer]
+            late_s: [is number]
           detour:
             .: [is null, is object]
             is_installed: [is boolean]
@@ -2956,7 +3119,7 @@ declared:
           errors:
             .: [is array]
             '[]': [is string]
-          failures: *id051
+          failures: *id054
           faults:
             .: [is array]
             '[]':
@@ -2965,6 +3128,7 @@ declared:
               dropped_before: [is integer]
               ended: [is null, is number]
               ended_by: [choice heal, choice host, choice refusal, choice step, choice time, is null]
+              happened: [is string]
               hits: [is integer]
               id: [is string]
               idle: [is string]
@@ -2988,6 +3152,9 @@ declared:
                 when: [choice after, choice before, is null]
               step: [is integer]
               swarm_hits: [is integer]
+              targets:
+                .: [is array]
+                '[]': [is string]
               undone: [is string]
               unit: [choice DNS message, choice call, choice clock reading, choice container, choice disk call, choice file, choice node, choice packet, choice store
                   member]
@@ -3007,6 +3174,7 @@ declared:
               .: [is object]
             mode: [is string]
             output: [is string]
+          has_failed_set_up: [is boolean]
           headline: [is string]
           lasted_s: [is number]
           messages:
@@ -3127,6 +3295,41 @@ declared:
           stubs:
             .: [is array]
             '[]': [is string]
+          survey:
+            .: [is null, is object]
+            never_restarted:
+              .: [is array]
+              '[]': [is string]
+            others:
+              .: [is array]
+              '[]': [is string]
+            stores:
+              .: [is array]
+              '[]':
+                .: [is object]
+                coordinators:
+                  .: [is array]
+                  '[]': [is string]
+                data:
+                  '*':
+                    .: [is array]
+                    '[]': [is string]
+                  .: [is object]
+                failover_s: [is number]
+                members:
+                  .: [is array]
+                  '[]': [is string]
+                problem: [is string]
+                proxies:
+                  '*': [is integer]
+                  .: [is object]
+                routers:
+                  .: [is array]
+                  '[]': [is string]
+                system: [is string]
+            untested:
+              .: [is array]
+              '[]': [is string]
           title: [is string]
           traffic:
             .: [is array]
@@ -3136,7 +3339,7 @@ declared:
                 .: [is array]
                 '[]':
                   .: [is object]
-                  after: &id052
+                  after: &id055
                     .: [is null, is object]
                     error_rate: [is number]
                     failed: [is integer]
@@ -3145,11 +3348,16 @@ declared:
                     p99_s: [is number]
                     requests: [is integer]
                   at: [is number]
-                  before: *id052
-                  during: *id052
+                  before: *id055
+                  during: *id055
                   step: [is integer]
                   what: [is string]
               name: [is string]
+              rate:
+                .: [is object]
+                due: [is integer]
+                late: [is integer]
+                unsent: [is integer]
               total:
                 .: [is object]
                 error_rate: [is number]
@@ -3207,6 +3415,18 @@ declared:
                 settle_s: [is number]
                 stopped: [is string]
                 unsettled: [is string]
+                unwritten_values:
+                  .: [is array]
+                  '[]':
+                    .: [is object]
+                    began: [is number]
+                    client: [is string]
+                    ended: [is number]
+                    is_number: [is boolean]
+                    key: [is integer, is null]
+                    lacks: [is string]
+                    server: [is string]
+                    shown: [is string]
               began: [is number]
               confirmed: [is integer]
               doubled: [is integer]
@@ -3232,6 +3452,7 @@ declared:
                   outcome: [choice failed, choice ok, choice unknown]
                   phase: [choice final, choice first, choice marker, choice run]
                   said: [is string]
+                  server: [is string]
                   values: [is array, is null]
               outages:
                 .: [is array]
@@ -3250,7 +3471,41 @@ declared:
                   during: [is integer]
                   step: [is integer]
               sentence: [is string]
-              verdict: *id053
+              store:
+                .: [is null, is object]
+                consistency: [is string]
+                failovers:
+                  .: [is array]
+                  '[]':
+                    .: [is object]
+                    at: [is number]
+                    new: [is string]
+                    old: [is string]
+                    since: [is number]
+                has_primary: [is boolean]
+                holders:
+                  .: [is array]
+                  '[]': [is string]
+                members:
+                  .: [is array]
+                  '[]': [is string]
+                places:
+                  .: [is array]
+                  '[]':
+                    .: [is object]
+                    container: [is string]
+                    folder: [is string]
+                    misses_data_key: [is boolean]
+                    mount_point: [is string]
+                    storage: [choice anonymous volume, choice container, choice memory, choice volume]
+                settings:
+                  '*':
+                    '*': [is string]
+                    .: [is object]
+                  .: [is object]
+                shards: [is integer]
+                system: [is string]
+              verdict: *id056
           world: [is string]
       simulated:
         ():
@@ -3271,7 +3526,7 @@ declared:
           ():
             result: ['#1', = None]
             server: ['#2', = '']
-      CasRegister: &id055
+      CasRegister: &id058
         ():
           initial: ['#1', = None]
         .: [initial, knows_clients, reads]
@@ -3317,6 +3572,7 @@ declared:
           is_unknown: ['#13', = False]
           judged_as: ['#9', = '']
           kind: ['#1', required]
+          names: ['#18', = ()]
           operations: ['#4', = ()]
           packets: ['#6', = ()]
           printed: ['#8', = ()]
@@ -3324,8 +3580,10 @@ declared:
           statement: ['#11', = '']
           subject: ['#5', = '']
           symptom: ['#15', = '']
-        .: [at, cause, checker, doubts, exchanges, exit_digest, harm, harm_seen_at, is_certain, is_unknown, judged_as, kind, labelled, name, operations, packets,
+        .: [at, cause, checker, doubts, exchanges, exit_digest, harm, harm_seen_at, is_certain, is_unknown, judged_as, kind, labelled, name, names, operations, packets,
           printed, sentence, statement, subject, symptom, text]
+        with_doubts:
+          (): ['*']
       History:
         ():
           clock: ['#1', required]
@@ -3364,7 +3622,7 @@ declared:
         verdict:
           ():
             level: ['#1', required]
-      Lock: &id054
+      Lock: &id057
         .: [initial, knows_clients, reads]
         relevant:
           ():
@@ -3377,7 +3635,7 @@ declared:
         unknown:
           ():
             operation: ['#1', required]
-      Model: *id054
+      Model: *id057
       Operation:
         ():
           argument: ['#4', = None]
@@ -3398,9 +3656,9 @@ declared:
         FAILED: [= 'failed']
         OK: [= 'ok']
         UNKNOWN: [= 'unknown']
-      Queue: *id054
-      Register: *id055
-      Set: *id054
+      Queue: *id057
+      Register: *id058
+      Set: *id057
       Verdict:
         ():
           discounted: [= ()]
@@ -3562,6 +3820,7 @@ declared:
       node.rpc.v1.ClockSkew: [offset_s = 2, rate = 1]
       node.rpc.v1.Corrupt: [rate = 1]
       node.rpc.v1.Delay: [delay_s = 1, jitter_s = 2]
+      node.rpc.v1.DelayTotals: [delay_s = 1, delivered = 2, late_s = 3]
       node.rpc.v1.DelayedCall: [delay_s = 5, outside = 4, request = 1, skip = 2, times = 3]
       node.rpc.v1.DropCount: [count = 3, name = 1, segment = 2]
       node.rpc.v1.DropsResponse: [drops = 1]
@@ -3582,6 +3841,7 @@ declared:
           = 23, held_reply = 22, loss = 11, lost_reply = 20, lost_request = 21, mtu_limit = 17, partition = 10, reorder = 13, scope = 3, stalled_watch = 18]
       node.rpc.v1.InjectResponse: [fault_id = 1, warning = 2]
       node.rpc.v1.InspectionService: [Capture, CheckerState, Drops, Overview, Status, Tables]
+      node.rpc.v1.LinkTraffic: [bytes = 4, destination = 2, drops = 5, packets = 3, source = 1]
       node.rpc.v1.ListRequest: [with_counts = 1]
       node.rpc.v1.ListResponse: [counts = 2, faults = 1]
       node.rpc.v1.LogService: [SetLevel, SyncOutput]
@@ -3596,6 +3856,7 @@ declared:
       node.rpc.v1.NodeService: [Announce, CheckSuspects, Probe, ReadLog]
       node.rpc.v1.OpenPort: [address = 3, container = 1, number = 4, protocol = 2]
       node.rpc.v1.Outer: [destination = 2, is_sealed = 5, source = 1, udp_port = 4, vni = 3]
+      node.rpc.v1.OverviewRequest: [count_for_s = 1, published_ports = 2]
       node.rpc.v1.OverviewResponse: [faults = 2, now = 3, overview = 1]
       node.rpc.v1.Partition: [flows = 2, mode = 1, period_s = 3]
       node.rpc.v1.PortRow: [addresses = 4, mac = 2, mtu = 3, name = 1]
@@ -3603,13 +3864,13 @@ declared:
       node.rpc.v1.ReadLogRequest: [sender = 1, wanted = 2]
       node.rpc.v1.ReadLogResponse: [lines = 1]
       node.rpc.v1.Reorder: [hold_s = 2, rate = 1]
-      node.rpc.v1.Scope: [containers = 6, direction = 3, hosts = 10, networks = 5, peers = 1, planes = 4, ports = 9, protocols = 8, to = 7]
+      node.rpc.v1.Scope: [containers = 6, direction = 3, hosts = 10, is_on_all_hosts = 11, networks = 5, peers = 1, planes = 4, ports = 9, protocols = 8, to = 7]
       node.rpc.v1.SegmentTables: [back_ends = 6, forwarding = 3, neighbors = 4, ports = 5, segment = 1, vni = 2]
       node.rpc.v1.SetLevelRequest: [level = 1]
       node.rpc.v1.SetLevelResponse: [before = 1]
-      node.rpc.v1.StatusResponse: [containers = 11, containers_running = 12, fast_path = 17, fast_path_reason = 18, id = 2, ineffective_changes = 30, members = 10,
-        memory_bytes = 13, name = 1, newest_announced = 6, now = 16, open_ports = 15, revision = 5, revision_ago_s = 14, role = 3, started = 4, store_connected =
-          7, store_reason = 9, store_since_ago_s = 8]
+      node.rpc.v1.StatusResponse: [containers = 11, containers_running = 12, delays = 21, fast_path = 17, fast_path_reason = 18, id = 2, ineffective_changes = 30,
+        links = 20, members = 10, memory_bytes = 13, name = 1, newest_announced = 6, now = 16, open_ports = 15, recent_delays = 22, revision = 5, revision_ago_s =
+          14, role = 3, site = 19, started = 4, store_connected = 7, store_reason = 9, store_since_ago_s = 8]
       node.rpc.v1.StoredItem: [key = 1, revision = 3, value = 2]
       node.rpc.v1.TablesRequest: [segment = 1]
       node.rpc.v1.TablesResponse: [segments = 1]
@@ -3617,25 +3878,26 @@ declared:
     http:
       DELETE: [/configs/*, /containers/*, /images/*, /networks/*, /nodes/*, /plugins/*, /secrets/*, /services/*, /volumes/*]
       GET: [/_ping, /configs, /configs/*, /containers/*/archive, /containers/*/attach/ws, /containers/*/changes, /containers/*/checkpoints, /containers/*/export,
-        /containers/*/json, /containers/*/logs, /containers/*/stats, /containers/*/top, /containers/buildx_buildkit_*/json, /containers/json, /distribution/*/json,
-        /events, /exec/*/json, /images/*/get, /images/*/history, /images/*/json, /images/get, /images/json, /images/search, /info, /networks, /networks/, /networks/*,
-        /nodes, /nodes/*, /plugins, /plugins/*/json, /plugins/privileges, /secrets, /secrets/*, /services, /services/*, /services/*/logs, /swarm, /swarm/unlockkey,
-        /system/df, /tasks, /tasks/*, /tasks/*/logs, /version, /volumes, /volumes/*]
+        /containers/*/json, /containers/*/logs, /containers/*/shoal-processes, /containers/*/stats, /containers/*/top, /containers/buildx_buildkit_*/json, /containers/json,
+        /distribution/*/json, /events, /exec/*/json, /images/*/get, /images/*/history, /images/*/json, /images/get, /images/json, /images/search, /info, /networks,
+        /networks/, /networks/*, /nodes, /nodes/*, /plugins, /plugins/*/json, /plugins/privileges, /secrets, /secrets/*, /services, /services/*, /services/*/logs,
+        /swarm, /swarm/unlockkey, /system/df, /tasks, /tasks/*, /tasks/*/logs, /version, /volumes, /volumes/*]
       HEAD: [/_ping, /containers/*/archive]
       POST: [/auth, /build, /build/cancel, /build/prune, /commit, /configs/*/update, /configs/create, /containers/*/attach, /containers/*/checkpoints, /containers/*/exec,
-        /containers/*/kill, /containers/*/pause, /containers/*/rename, /containers/*/resize, /containers/*/restart, /containers/*/shoal-tunnel, /containers/*/start,
-        /containers/*/stop, /containers/*/unpause, /containers/*/update, /containers/*/wait, /containers/buildx_buildkit_*/exec, /containers/create, /containers/prune,
-        /exec/*/resize, /exec/*/start, /grpc, /images/*/push, /images/*/tag, /images/create, /images/load, /images/prune, /networks/*/connect, /networks/*/disconnect,
-        /networks/create, /networks/prune, /nodes/*/update, /plugins/*/disable, /plugins/*/enable, /plugins/*/push, /plugins/*/set, /plugins/*/upgrade, /plugins/create,
-        /plugins/pull, /secrets/*/update, /secrets/create, /services/*/update, /services/create, /session, /swarm/init, /swarm/join, /swarm/leave, /swarm/unlock,
-        /swarm/update, /volumes/create, /volumes/prune]
+        /containers/*/kill, /containers/*/pause, /containers/*/rename, /containers/*/resize, /containers/*/restart, /containers/*/shoal-requests, /containers/*/shoal-tunnel,
+        /containers/*/start, /containers/*/stop, /containers/*/unpause, /containers/*/update, /containers/*/wait, /containers/buildx_buildkit_*/exec, /containers/create,
+        /containers/prune, /exec/*/resize, /exec/*/start, /grpc, /images/*/push, /images/*/tag, /images/create, /images/load, /images/prune, /networks/*/connect,
+        /networks/*/disconnect, /networks/create, /networks/prune, /nodes/*/update, /plugins/*/disable, /plugins/*/enable, /plugins/*/push, /plugins/*/set, /plugins/*/upgrade,
+        /plugins/create, /plugins/pull, /secrets/*/update, /secrets/create, /services/*/update, /services/create, /session, /swarm/init, /swarm/join, /swarm/leave,
+        /swarm/unlock, /swarm/update, /volumes/create, /volumes/prune]
       PUT: [/containers/*/archive, /volumes/*]
   settings:
-    flags: [--authority, --bridge-macs, --broker, --cable-port, --certificates, --cluster, --config, --control-port, --cpus, --data-port, --default-addr-pool, --default-addr-pool-mask-length,
-      --default-address-pool, --directory, --engine-address, --generic-resources, --help, --host-ports, --icc, --idle-pause-s, --insecure-registries, --internet,
-      --join, --join-port, --join-token, --key-rotation-s, --lan-address, --lan-gateway, --lan-hairpin, --lan-routes, --layer-store, --lease-s, --listen-address,
-      --log-file, --log-format, --log-level, --memory, --metrics-password-file, --metrics-port, --name, --node-down-after-s, --operator-port, --plugin-patience-s,
-      --plugin-timeout-s, --plugins, --python, --registry-mirror, --role, --seed, --socket, --store, --store-starter, --underlay-address, -h]
+    flags: [--authority, --bridge-macs, --broker, --cable-port, --certificates, --cluster, --config, --container-environment, --control-port, --cpus, --data-port,
+      --default-addr-pool, --default-addr-pool-mask-length, --default-address-pool, --directory, --engine-address, --generic-resources, --help, --host-ports, --icc,
+      --idle-pause-s, --insecure-registries, --internet, --join, --join-port, --join-token, --key-rotation-s, --lan-address, --lan-gateway, --lan-hairpin, --lan-routes,
+      --layer-store, --lease-s, --listen-address, --log-file, --log-format, --log-level, --memory, --metrics-password-file, --metrics-port, --name, --node-down-after-s,
+      --operator-port, --plugin-patience-s, --plugin-timeout-s, --plugins, --python, --registry-mirror, --role, --seed, --socket, --store, --store-starter, --topology,
+      --underlay-address, -h]
     keys:
       .: [lan_routes, neighbors, static_peers]
       authority: [= None]
@@ -3644,6 +3906,7 @@ declared:
       cable_port: [= 8472]
       certificates: [= None]
       cluster: [= 'default']
+      container_environment: [= ()]
       control_port: [= 2377]
       cpus: [= 1]
       data_port: [= 4789]
@@ -3687,15 +3950,16 @@ declared:
       socket: [= None]
       store: [= ()]
       store_starter: [= None]
+      topology: [= None]
       underlay_address: [= '127.0.0.2']
-    variables: [SHOAL_NODE_AUTHORITY, SHOAL_NODE_BRIDGE_MACS, SHOAL_NODE_BROKER, SHOAL_NODE_CABLE_PORT, SHOAL_NODE_CERTIFICATES, SHOAL_NODE_CLUSTER, SHOAL_NODE_CONTROL_PORT,
-      SHOAL_NODE_CPUS, SHOAL_NODE_DATA_PORT, SHOAL_NODE_DEFAULT_ADDRESS_POOLS, SHOAL_NODE_DEFAULT_ADDR_POOL, SHOAL_NODE_DEFAULT_ADDR_POOL_MASK_LENGTH, SHOAL_NODE_DIRECTORY,
-      SHOAL_NODE_ENGINE_ADDRESS, SHOAL_NODE_GENERIC_RESOURCES, SHOAL_NODE_HOST_PORTS, SHOAL_NODE_ICC, SHOAL_NODE_IDLE_PAUSE_S, SHOAL_NODE_INSECURE_REGISTRIES, SHOAL_NODE_INTERNET,
-      SHOAL_NODE_JOIN, SHOAL_NODE_JOIN_PORT, SHOAL_NODE_JOIN_TOKEN, SHOAL_NODE_KEY_ROTATION_S, SHOAL_NODE_LAN_ADDRESS, SHOAL_NODE_LAN_GATEWAY, SHOAL_NODE_LAN_HAIRPIN,
-      SHOAL_NODE_LAN_ROUTES, SHOAL_NODE_LAYER_STORE, SHOAL_NODE_LEASE_S, SHOAL_NODE_LISTEN_ADDRESS, SHOAL_NODE_LOG_FILE, SHOAL_NODE_LOG_FORMAT, SHOAL_NODE_LOG_LEVEL,
-      SHOAL_NODE_MEMORY, SHOAL_NODE_METRICS_PASSWORD_FILE, SHOAL_NODE_METRICS_PORT, SHOAL_NODE_NAME, SHOAL_NODE_NEIGHBORS, SHOAL_NODE_NODE_DOWN_AFTER_S, SHOAL_NODE_OPERATOR_PORT,
-      SHOAL_NODE_PLUGINS, SHOAL_NODE_PLUGIN_PATIENCE_S, SHOAL_NODE_PLUGIN_TIMEOUT_S, SHOAL_NODE_PYTHON, SHOAL_NODE_REGISTRY_MIRROR, SHOAL_NODE_ROLE, SHOAL_NODE_SEED,
-      SHOAL_NODE_SOCKET, SHOAL_NODE_STATIC_PEERS, SHOAL_NODE_STORE, SHOAL_NODE_STORE_STARTER, SHOAL_NODE_UNDERLAY_ADDRESS]
+    variables: [SHOAL_NODE_AUTHORITY, SHOAL_NODE_BRIDGE_MACS, SHOAL_NODE_BROKER, SHOAL_NODE_CABLE_PORT, SHOAL_NODE_CERTIFICATES, SHOAL_NODE_CLUSTER, SHOAL_NODE_CONTAINER_ENVIRONMENT,
+      SHOAL_NODE_CONTROL_PORT, SHOAL_NODE_CPUS, SHOAL_NODE_DATA_PORT, SHOAL_NODE_DEFAULT_ADDRESS_POOLS, SHOAL_NODE_DEFAULT_ADDR_POOL, SHOAL_NODE_DEFAULT_ADDR_POOL_MASK_LENGTH,
+      SHOAL_NODE_DIRECTORY, SHOAL_NODE_ENGINE_ADDRESS, SHOAL_NODE_GENERIC_RESOURCES, SHOAL_NODE_HOST_PORTS, SHOAL_NODE_ICC, SHOAL_NODE_IDLE_PAUSE_S, SHOAL_NODE_INSECURE_REGISTRIES,
+      SHOAL_NODE_INTERNET, SHOAL_NODE_JOIN, SHOAL_NODE_JOIN_PORT, SHOAL_NODE_JOIN_TOKEN, SHOAL_NODE_KEY_ROTATION_S, SHOAL_NODE_LAN_ADDRESS, SHOAL_NODE_LAN_GATEWAY,
+      SHOAL_NODE_LAN_HAIRPIN, SHOAL_NODE_LAN_ROUTES, SHOAL_NODE_LAYER_STORE, SHOAL_NODE_LEASE_S, SHOAL_NODE_LISTEN_ADDRESS, SHOAL_NODE_LOG_FILE, SHOAL_NODE_LOG_FORMAT,
+      SHOAL_NODE_LOG_LEVEL, SHOAL_NODE_MEMORY, SHOAL_NODE_METRICS_PASSWORD_FILE, SHOAL_NODE_METRICS_PORT, SHOAL_NODE_NAME, SHOAL_NODE_NEIGHBORS, SHOAL_NODE_NODE_DOWN_AFTER_S,
+      SHOAL_NODE_OPERATOR_PORT, SHOAL_NODE_PLUGINS, SHOAL_NODE_PLUGIN_PATIENCE_S, SHOAL_NODE_PLUGIN_TIMEOUT_S, SHOAL_NODE_PYTHON, SHOAL_NODE_REGISTRY_MIRROR, SHOAL_NODE_ROLE,
+      SHOAL_NODE_SEED, SHOAL_NODE_SOCKET, SHOAL_NODE_STATIC_PEERS, SHOAL_NODE_STORE, SHOAL_NODE_STORE_STARTER, SHOAL_NODE_TOPOLOGY, SHOAL_NODE_UNDERLAY_ADDRESS]
   variables: [SHOAL_CLUSTER, SHOAL_GUEST_MEMORY_MB, SHOAL_GUEST_SECONDS, SHOAL_HOME, SHOAL_KERNEL_SOURCE, SHOAL_LOCAL_IMAGES, SHOAL_NODE_INTERNET, SHOAL_NODE_REGISTRY_MIRROR,
     SHOAL_TIMEOUT_FACTOR, SHOAL_WEB_PORTS]
 doctor:
@@ -3710,14 +3974,14 @@ labs:
   grade:
     .: [is object]
     grades:
-      '*': &id057
+      '*': &id060
         .: [is object]
         answers:
           '*': [is string]
           .: [is object]
         digest: [is string]
         lab: [is string]
-        marks: &id056
+        marks: &id059
           .: [is array]
           '[]':
             .: [is object]
@@ -3753,7 +4017,7 @@ labs:
     digest: [is string]
     format_version: [is number]
     lab: [is string]
-    marks: *id056
+    marks: *id059
     needs_review: [is boolean]
     notes: [is array]
     passed: [is boolean]
@@ -3767,7 +4031,7 @@ labs:
     undecided: [is array]
     verdict: [is string]
   grades.csv: [Color, Echo, folder, of, platform_id, points, real_programs, remarks, student, undecided]
-  lab check: *id057
+  lab check: *id060
   lab hint:
     .: [is object]
     hint: [is string]
@@ -3785,7 +4049,7 @@ labs:
   lab replay:
     .: [is object]
     again: [is string]
-    events: &id058
+    events: &id061
       .: [is array]
       '[]':
         .: [is object]
@@ -3796,7 +4060,7 @@ labs:
         source: [is string]
         target: [is string]
         text: [is string]
-    excerpt: *id058
+    excerpt: *id061
     mistakes:
       .: [is array]
       '[]':
@@ -3919,10 +4183,15 @@ live:
     shoal_call_duration_seconds: [histogram, le=, operation=]
     shoal_call_failures_total: [counter, operation=]
     shoal_containers: [gauge, state=]
+    shoal_delay_seconds_total: [counter]
     shoal_drops_total: [counter, drop=, segment=]
     shoal_faults: [gauge]
     shoal_frame_bytes_total: [counter, stage=received, stage=transmitted]
     shoal_frames_total: [counter, stage=answered, stage=copied, stage=delivered, stage=direct, stage=encapsulated, stage=received, stage=transmitted]
+    shoal_lateness_seconds: [summary]
+    shoal_link_bytes_total: [counter]
+    shoal_link_drops_total: [counter]
+    shoal_link_packets_total: [counter]
     shoal_members: [gauge]
     shoal_store_connected: [gauge]
     shoal_store_operation_duration_seconds: [histogram, le=, operation=]
@@ -3933,7 +4202,7 @@ live:
     shoal_view_revision: [gauge]
     shoal_view_revisions_behind: [gauge]
   play:
-    .: [coverage, detour, guest, is object]
+    .: [coverage, delays, detour, guest, is object, survey]
     accepted: [is array]
     allowed: [is array]
     answers: [is array]
@@ -3944,6 +4213,7 @@ live:
     errors: [is array]
     failures: [is array]
     faults: [is array]
+    has_failed_set_up: [is boolean]
     headline: [is string]
     lasted_s: [is number]
     messages: [is array]
@@ -3961,6 +4231,7 @@ live:
     steps: [is array]
     story: [is array]
     stubs: [is array]
+    summary: [is array]
     title: [is string]
     traffic: [is array]
     troubles: [is array]
@@ -3970,7 +4241,8 @@ live:
     workloads: [is array]
     world: [is string]
   status:
-    .: [is object]
+    .: [is object, lateness]
+    links: [is array]
     name: [is string]
     nodes:
       .: [is array]
@@ -4004,7 +4276,7 @@ live:
         container: [is string]
         port: [is number]
         protocol: [is string]
-    services: &id067
+    services: &id069
       .: [is array]
       '[]':
         .: [is object]
@@ -4017,6 +4289,7 @@ live:
           .: [is object]
         running: [is number]
         update: [is string]
+    sites: [is array]
     state: [is string]
   web:
     .: [is object]
@@ -4025,7 +4298,7 @@ returned:
   shoal:
     Outcome:
       facts:
-        .: [cause, is_certain, is_unknown]
+        .: [cause, doubts, is_certain, is_unknown]
         as_finding:
           ():
             at: ['#3', required]
@@ -4035,6 +4308,7 @@ returned:
         during:
           ():
             action: ['#1', required]
+        names: [cause, kind, place, symptom]
         of_error:
           ():
             error: ['#1', required]
@@ -4042,12 +4316,12 @@ returned:
           ():
             finding: ['#1', required]
     Swarm:
-      faults: &id059
-        .: [at, dropped_before, ended, ended_by, hits, id, idle, is_drawn, is_lower_bound, is_over, kind, matched, met_working_system, notes, step, swarm_hits, undone,
-          unit, unreached, what]
+      faults: &id062
+        .: [at, dropped_before, ended, ended_by, happened, hits, id, idle, is_drawn, is_lower_bound, is_over, kind, matched, met_working_system, notes, step, swarm_hits,
+          targets, undone, unit, unreached, what]
         point: [call, file, nth, tried, when]
       workload:
-        finish: &id060
+        finish: &id063
           .: [allows, as_json, began, confirmed, doubled, ended, lost, model, name, notes, sentence, verdict]
           anomalies:
             .: [is_forbidden, links, name, sentence, transactions]
@@ -4056,15 +4330,21 @@ returned:
                 anomaly: ['#1', required]
                 level: [= '']
                 levels: ['#2', = ()]
-          basis: [containers, down, every_s, has_final_reads, has_leftovers, is_excused, is_intact, isolation, may_differ, not_recovered, settle_s, stopped, unsettled]
-          operations: [argument, began, client, container, ended, function, has_values, is_lost, is_unreadable, judged, key, kind, outcome, phase, result, said, to_judge_operation,
-            value, values]
+          basis:
+            .: [containers, down, every_s, has_final_reads, has_leftovers, is_excused, is_intact, isolation, may_differ, not_recovered, settle_s, stopped, unsettled]
+            unwritten_values: [began, client, ended, is_number, key, lacks, server, shown, to_finding]
+          operations: [argument, began, client, container, ended, function, has_values, is_lost, is_unreadable, judged, key, kind, outcome, phase, result, said, server,
+            to_judge_operation, value, values]
           outages: [began, ended, is_slow, kind]
           risks: [after, before, during, step]
+          store:
+            .: [consistency, describe_holders, describe_unkept_data, has_primary, holders, members, name, settings, shards, system]
+            failovers: [at, new, old, since]
+            places: [container, folder, misses_data_key, mount_point, storage]
     play:
-      .: [allowed, as_json, broken, engine_reason, errors, failures, headline, lasted_s, moments, notes, passed, replay_differs, seed, stubs, title, troubles, undecided,
-        verdict, versions, world]
-      accepted: [at, ends_the_run, follows_first_start, id, subject, text]
+      .: [allowed, as_json, broken, engine_reason, errors, failures, has_failed_set_up, headline, lasted_s, moments, notes, passed, replay_differs, seed, stubs, title,
+        troubles, undecided, verdict, versions, world]
+      accepted: [at, ends_the_run, exact_id, follows_first_start, id, subject, text]
       answers: [at, container, is_slow, ok, said, subject, until, watch]
       assertions: [is_broken, is_reached, kind, location, message, must_be_reached]
       checks:
@@ -4072,10 +4352,12 @@ returned:
         with_verdict:
           ():
             verdict: ['#1', required]
-      coverage: [absences, drawn_kinds, effective_kinds, hit_points, longest_partition_s, may_lack_points, never_drawn, seen_points, summary_lines, untried, untried_lines,
+      coverage: [absences, confirmed, coordinator_faults, crashes, describe_faults_under_load, describe_missing_failovers, drawn_kinds, effective_kinds, failovers,
+        hit_points, longest_partition_s, may_lack_points, never_drawn, power_failures, replacements, restarted, seen_points, summary_lines, untried, untried_lines,
         went_on]
+      delays: [delay_s, delivered, describe_lateness, is_late, late_s, mean_delay_s, mean_late_s]
       detour: [is_installed, spared]
-      faults: *id059
+      faults: *id062
       guest:
         .: [calls, confirmation, date, fingerprint, first_forced, forced, has_repeated, id, inputs, mode, output, warning]
         describe_replay_mismatch:
@@ -4101,6 +4383,9 @@ returned:
         outages: [began, ended, later, why]
       steps: [aimed, began, ended, is_skipped, kind, late_s, number, problem, said, subject, success_line, what, why_late]
       story: [at, what, who]
+      survey:
+        .: [never_restarted, others, untested]
+        stores: [coordinators, data, failover_s, members, problem, proxies, routers, system]
       traffic:
         .: [name, traffic]
         faults:
@@ -4108,6 +4393,7 @@ returned:
           after: [error_rate, failed, p50_s, p95_s, p99_s, requests]
           before: [error_rate, failed, p50_s, p95_s, p99_s, requests]
           during: [error_rate, failed, p50_s, p95_s, p99_s, requests]
+        rate: [due, late, unsent]
         total: [error_rate, failed, p50_s, p95_s, p99_s, requests]
       with_further_outcome:
         ():
@@ -4115,11 +4401,12 @@ returned:
       with_outcomes:
         ():
           outcomes: ['#1', required]
-      workloads: *id060
+      workloads: *id063
   shoal.judge:
     Finding:
       exchanges: [at, what, who]
       harm: [first_start_files, is_lasting, remark, seen_at, since, steps, until, written_at]
+      names: [cause, kind, place, symptom]
       packets: [at, what, who]
       printed: [at, what, who]
     Isolation:
@@ -4385,7 +4672,7 @@ simulated:
       title: [is string]
       url: [is string]
   incident run:
-    .: [coverage, detour, guest, is object]
+    .: [coverage, delays, detour, guest, is object, survey]
     accepted: [is array]
     allowed: [is array]
     answers: [is array]
@@ -4393,7 +4680,7 @@ simulated:
     as_told: [is boolean]
     assertions: [is array]
     broken: [is array]
-    checks: &id062
+    checks: &id065
       .: [is array]
       '[]':
         .: [is object]
@@ -4428,7 +4715,7 @@ simulated:
         packets: [is array]
         printed: [is array]
         text: [is string]
-    faults: &id063
+    faults:
       .: [is array]
       '[]':
         .: [is object, met_working_system, point]
@@ -4436,6 +4723,7 @@ simulated:
         dropped_before: [is number]
         ended: [is number]
         ended_by: [is string]
+        happened: [is string]
         hits: [is number]
         id: [is string]
         idle: [is string]
@@ -4447,11 +4735,13 @@ simulated:
         notes: [is array]
         step: [is number]
         swarm_hits: [is number]
+        targets: [is array]
         undone: [is string]
         unit: [is string]
         unreached: [is string]
         what: [is string]
     fixed: [is boolean]
+    has_failed_set_up: [is boolean]
     headline: [is string]
     incident: [is string]
     lasted_s: [is number]
@@ -4462,7 +4752,7 @@ simulated:
     notes: [is array]
     passed: [is boolean]
     printed: [is array]
-    recoveries: &id064
+    recoveries: &id066
       .: [is array]
       '[]':
         .: [is object]
@@ -4479,7 +4769,7 @@ simulated:
     samples: [is array]
     seed: [is number]
     services: [is array]
-    steps: &id065
+    steps: &id067
       .: [is array]
       '[]':
         .: [is object]
@@ -4528,7 +4818,7 @@ simulated:
     workloads:
       .: [is array]
       '[]':
-        .: [basis, is object, lost]
+        .: [basis, is object, lost, store]
         allows:
           .: [is array]
           '[]': [is string]
@@ -4633,13 +4923,13 @@ simulated:
         '[]': [is string]
       sentence: [is string]
   sim:
-    .: [coverage, detour, guest, is object]
+    .: [coverage, delays, detour, guest, is object, survey]
     accepted: [is array]
     allowed: [is array]
-    answers: *id061
+    answers: *id064
     assertions: [is array]
     broken: [is array]
-    checks: *id062
+    checks: *id065
     engine_reason: [is string]
     errors: [is array]
     failures:
@@ -4678,7 +4968,34 @@ simulated:
             what: [is string]
             who: [is string]
         text: [is string]
-    faults: *id063
+    faults:
+      .: [is array]
+      '[]':
+        .: [is object, met_working_system, point]
+        at: [is number]
+        dropped_before: [is number]
+        ended: [is number]
+        ended_by: [is string]
+        happened: [is string]
+        hits: [is number]
+        id: [is string]
+        idle: [is string]
+        is_drawn: [is boolean]
+        is_lower_bound: [is boolean]
+        is_over: [is boolean]
+        kind: [is string]
+        matched: [is number]
+        notes: [is array]
+        step: [is number]
+        swarm_hits: [is number]
+        targets:
+          .: [is array]
+          '[]': [is string]
+        undone: [is string]
+        unit: [is string]
+        unreached: [is string]
+        what: [is string]
+    has_failed_set_up: [is boolean]
     headline: [is string]
     lasted_s: [is number]
     messages: [is array]
@@ -4693,7 +5010,7 @@ simulated:
     notes: [is array]
     passed: [is boolean]
     printed: [is array]
-    recoveries: *id064
+    recoveries: *id066
     replay_differs: [is string]
     rivals: [is array]
     samples:
@@ -4710,7 +5027,7 @@ simulated:
         traffic: [is number]
     seed: [is number]
     services: [is array]
-    steps: *id065
+    steps: *id067
     story:
       .: [is array]
       '[]':
@@ -4721,6 +5038,7 @@ simulated:
     stubs:
       .: [is array]
       '[]': [is string]
+    summary: [is array]
     title: [is string]
     traffic:
       .: [is array]
@@ -4730,7 +5048,7 @@ simulated:
           .: [is array]
           '[]':
             .: [is object]
-            after: &id066
+            after: &id068
               .: [is object]
               error_rate: [is number]
               failed: [is number]
@@ -4739,12 +5057,17 @@ simulated:
               p99_s: [is number]
               requests: [is number]
             at: [is number]
-            before: *id066
-            during: *id066
+            before: *id068
+            during: *id068
             step: [is number]
             what: [is string]
         name: [is string]
-        total: *id066
+        rate:
+          .: [is object]
+          due: [is number]
+          late: [is number]
+          unsent: [is number]
+        total: *id068
         traffic: [is number]
     troubles: [is array]
     undecided: [is array]
@@ -4768,7 +5091,8 @@ simulated:
       p90_s: [is number]
       seeds: [is number]
   status:
-    .: [is object]
+    .: [is object, lateness]
+    links: [is array]
     name: [is string]
     nodes:
       .: [is array]
@@ -4791,7 +5115,8 @@ simulated:
         store_since_s: [is number]
         underlay_address: [is string]
     open: [is array]
-    services: *id067
+    services: *id069
+    sites: [is array]
     state: [is string]
   tables:
     .: [is array]
@@ -4879,9 +5204,10 @@ simulated:
       '[]':
         .: [is object]
         again: [is string]
+        broad_id: [is string]
         call: [is string]
         callee: [is string]
-        calls: &id068
+        calls: &id070
           .: [is array]
           '[]':
             .: [is object]
@@ -4893,10 +5219,11 @@ simulated:
             kind: [is string]
             outcome: [is string]
             status: [is string]
-        control_calls: *id068
+        control_calls: *id070
         evidence:
           .: [is array]
           '[]': [is string]
+        exit_digest: [is string]
         experiment: [is string]
         fails_run: [is boolean]
         found_s: [is number]
@@ -4968,7 +5295,8 @@ simulated:
         .: [is object]
         again: [is string]
         caller: [is string]
-        effect: [choice crashes, choice fails meanwhile, choice hangs meanwhile, choice stays broken, choice unaffected, choice undecided]
+        effect: [choice crashes, choice fails meanwhile, choice hangs meanwhile, choice not checked, choice recovers, choice stays broken, choice unaffected, choice
+            undecided]
         exits:
           '*': [is string]
           .: [is object]
@@ -4994,14 +5322,33 @@ simulated:
           '[]': [is string]
         recovered_s: [is null, is number]
         scenario: [is string]
+        selected_tests:
+          .: [is array]
+          '[]': [is string]
         service: [is string]
         silent_callers:
           .: [is array]
           '[]': [is string]
         took_s: [is number]
+        unexplained:
+          .: [is array]
+          '[]': [is string]
     stopped: [is string]
     title: [is string]
     undecided: [is array]
+    unexplained:
+      .: [is array]
+      '[]':
+        .: [is object]
+        calls: *id070
+        evidence:
+          .: [is array]
+          '[]': [is string]
+        experiment: [is string]
+        id: [is string]
+        is_accepted: [is boolean]
+        output: [is string]
+        summary: [is string]
     verdict: [is string]
   wait:
     .: [is object]
