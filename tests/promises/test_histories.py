@@ -32,7 +32,9 @@ def with_impossible_pids(shown):
     if not isinstance(shown, dict):
         return shown
     return {
-        key: value + IMPOSSIBLE_PIDS if key in ("Pid", "PID") and value else with_impossible_pids(value)
+        key: value + IMPOSSIBLE_PIDS
+        if key in ("Pid", "PID") and 0 < value < IMPOSSIBLE_PIDS
+        else with_impossible_pids(value)
         for key, value in shown.items()
     }
 

@@ -76,7 +76,7 @@ CASES = {
         CRASHED,
     ),
     "a client was stopped long ago": (
-        served(exits_once(18), STOP_DB, scripts={"db": CALLS_WEB}, lasts="20s"),
+        served(exits_once(28), STOP_DB, scripts={"db": CALLS_WEB}, lasts="30s"),  # the stop takes 10 s
         "failed",
         CRASHED,
     ),

@@ -81,7 +81,7 @@ def test_the_tools_for_the_kernel_have_the_names_of_the_distribution(family, nam
 def test_every_advised_package_has_its_names():
     root = Path(__file__).parents[3]
     source = "".join(file.read_text() for top in ("shoal", "node") for file in (root / top).rglob("*.py"))
-    named = re.findall(r"""(?:install_command\(|download_program\(\s*"[^"]+", )["']([\w.-]+)""", source)
+    named = re.findall(r"""(?:\binstall_command\(|download_program\(\s*"[^"]+", )["']([\w.-]+)""", source)
     advised = {*named, *TOOLS.values(), *NETWORK_TOOLS.values()}
     assert advised - packages.PACKAGES.keys() == {"docker-compose-v2", "linux-source"}  # only where apt is
 

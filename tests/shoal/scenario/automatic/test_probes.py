@@ -104,7 +104,10 @@ SENDERS = {
     "held": {"a helper went down with its host": (facts(HELPER, kill("probe"), stop("other")), docker())},
     "unchecked": {
         "the user's program is left alone": (facts(program("probe", stopped())), docker()),
-        "it was stopped on purpose": (facts(HELPER, stop("probe", 5)), docker()),
+        "it was stopped on purpose": (
+            facts(program("probe", stopped(5), is_helper=True), stop("probe", 5)),
+            docker(),
+        ),
         "its host never went down": (facts(HELPER), docker(ended_nodes=())),
         "it is not tracked": (facts(HELPER), docker(containers={})),
         "its start is refused": (facts(HELPER), docker(code=500)),
@@ -225,3 +228,15 @@ def test_comparing_answers(given, expected):
     probe = prober(run)
     outcome = probe.testbed.run(probe.compare_answers(run, watches(probe.testbed, in_web), "n"))
     assert (gist(outcome), probe.testbed.at - 100) == expected
+
+
+@pytest.mark.parametrize(
+    ("later", "expected"),
+    [(RESTARTED, "violated"), (facts(web(stopped(), end(60, since=55), up=61)), "held")],
+)
+def test_requests_that_have_missed_settle_get_more_time_only_after_another_exit(later, expected):
+    probe = prober(RESTARTED)
+    clock = probe.testbed
+    traffic = SimpleNamespace(samples=samples("+++++-"), send_unrecorded_request=sender(clock, "-"))
+    clock.run(probe.try_failing_requests(RESTARTED, traffic, 0, FETCH))
+    assert gist(tried(probe, later, "+++++-", "+")) == expected
