@@ -6,24 +6,31 @@
 #   docs.lock      the same again, and what builds the documentation site
 #   oldest.lock    each requirement at its lower bound, and the tools of oldest.in, for oldest.sh
 #
-# Run by hand, on the oldest Python we support (3.11.2, in Debian 12), since it needs the most packages: `make lock` when
-# pyproject.toml asks for something new, `make lock ARGS=--upgrade` for newer versions of everything.
-# A lock must not depend on the machine it was made on: what pip is told here about indexes is left out.
+# The first three serve every Python that Shoal allows. Where a package has dropped an old Python, they have one
+# version for each, so that the newest Python gets the newest package.
+#
+# Run by hand: `make lock` when pyproject.toml asks for something new, `make lock ARGS=--upgrade` for newer versions
+# of everything. A lock must not depend on the machine it was made on: its settings for indexes are left out.
 set -eu
 cd "$(dirname "$0")/.."
 
+OLDEST_PYTHON=3.11.2 # Debian 12's; some packages need more on it than on later 3.11 releases
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 python=$(sh requirements/setup.sh find-python)
 "$python" -m venv "$scratch/venv"
-"$scratch/venv/bin/python" -m pip install --quiet 'pip-tools==7.6.2'
+"$scratch/venv/bin/python" -m pip install --quiet 'uv==0.14.1'
 
-unset PIP_FIND_LINKS PIP_INDEX_URL PIP_EXTRA_INDEX_URL
-export PIP_CONFIG_FILE=/dev/null CUSTOM_COMPILE_COMMAND='make lock'
+unset UV_FIND_LINKS UV_INDEX UV_DEFAULT_INDEX UV_INDEX_URL UV_EXTRA_INDEX_URL
 
 compile() {
-    "$scratch/venv/bin/pip-compile" --quiet --no-config --generate-hashes --strip-extras --allow-unsafe \
-        --no-emit-index-url --no-emit-find-links --no-emit-trusted-host --no-emit-options "$@" pyproject.toml
+    "$scratch/venv/bin/uv" pip compile --quiet --no-config --system-certs --python "$scratch/venv/bin/python" \
+        --python-version $OLDEST_PYTHON --generate-hashes --custom-compile-command 'make lock' "$@" pyproject.toml
+}
+# Shoal is installed without build isolation, so these locks have the requirements of the build too.
+compile_for_all_pythons() {
+    "$scratch/venv/bin/python" -c 'import tomllib
+print(*tomllib.load(open("pyproject.toml", "rb"))["build-system"]["requires"], sep="\n")' | compile --universal "$@" -
 }
 lower_bounds() {
     "$scratch/venv/bin/python" -c 'import re, tomllib
@@ -31,10 +38,9 @@ project = tomllib.load(open("pyproject.toml", "rb"))["project"]
 for line in project["dependencies"] + project["optional-dependencies"]["fast"]:
     print(re.match(r"[\w.-]+>=[\d.]+", line)[0].replace(">=", "=="))'
 }
-compile "$@" --build-deps-for editable --output-file requirements/runtime.lock
-compile "$@" --build-deps-for editable --extra dev --constraint requirements/runtime.lock \
-    --output-file requirements/dev.lock
-compile "$@" --build-deps-for editable --extra dev --extra docs --constraint requirements/dev.lock \
+compile_for_all_pythons "$@" --output-file requirements/runtime.lock
+compile_for_all_pythons "$@" --extra dev --constraint requirements/runtime.lock --output-file requirements/dev.lock
+compile_for_all_pythons "$@" --extra dev --extra docs --constraint requirements/dev.lock \
     --output-file requirements/docs.lock
 lower_bounds >"$scratch/lower-bounds.txt"
 compile "$@" --extra fast --constraint "$scratch/lower-bounds.txt" --no-annotate \

@@ -19,7 +19,7 @@ fail() { say "Cannot set up Shoal: $*"; exit 1; }
 
 # Prints the first Python that is new enough and can make virtual environments.
 find_python() {
-    if [ -n "${PYTHON:-}" ]; then set -- "$PYTHON"; else set -- python3.14 python3.13 python3.12 python3.11 python3.15 python3; fi
+    if [ -n "${PYTHON:-}" ]; then set -- "$PYTHON"; else set -- python3.15 python3.14 python3.13 python3.12 python3.11 python3; fi
     old='' bare=''
     for candidate in "$@"; do
         version=$("$candidate" -c 'import sys; print("%d.%d" % sys.version_info[:2])' 2>/dev/null) || continue

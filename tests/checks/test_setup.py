@@ -124,9 +124,9 @@ def test_a_link_that_became_a_text_file_is_noticed(tmp_path: Path) -> None:
     assert run_script(tmp_path) == (0, "Updating .venv ...\n")
 
 
-def test_python_3_14_is_found(tmp_path: Path) -> None:
+def test_the_newest_python_is_found(tmp_path: Path) -> None:
     project(tmp_path)
-    python = tmp_path / "python3.14"
+    python = tmp_path / "python3.15"
     python.write_text("#!/bin/sh\n")  # it passes every check
     python.chmod(0o700)
     assert run_script(tmp_path, "find-python", PATH=f"{tmp_path}:{os.environ['PATH']}") == (0, f"{python}\n")

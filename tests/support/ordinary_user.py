@@ -57,7 +57,8 @@ def _user_without_account() -> Iterator[tuple[str, ...]]:
 
 def _made_up_user(top: Path, uid: int, *, has_subordinate_ids: bool) -> Terminal:
     become = f"setpriv --reuid {uid} --regid {GID} --clear-groups"
-    if subprocess.run([*become.split(), sys.executable, "-c", "import shoal"], cwd="/").returncode:
+    # Through env, because setpriv still has root's capabilities when it looks for its program.
+    if subprocess.run([*become.split(), "env", sys.executable, "-c", "import shoal"], cwd="/").returncode:
         pytest.skip(f"only root can use {sys.executable}: move the checkout and its Python out of /root")
     ids = "tester:700000:65536\n" if has_subordinate_ids else ""
     files = {"passwd": f"root:x:0:0::/:\ntester:x:{uid}:{GID}::{top}:\n", "subuid": ids, "subgid": ids}

@@ -15,6 +15,8 @@ import sys
 
 from client import REFUSED, inheritance
 
+from shoal.linux.syscalls import pidfd_open  # conda-forge's Python lacks os.pidfd_open
+
 PACKAGES = "cli cli.commands course course.teacher engines maelstrom report search web"
 """Their modules import nearly all that a command needs."""
 
@@ -91,7 +93,7 @@ def reap_children():
 def report_exit(process, client):
     """Tell the client the id of the process and its exit code. Kill the process if the client is killed."""
     client.send(f"{process:{len(REFUSED)}}".encode(), socket.MSG_NOSIGNAL)
-    if client in select.select([client, os.pidfd_open(process)], [], [])[0]:
+    if client in select.select([client, pidfd_open(process)], [], [])[0]:
         os.kill(process, signal.SIGKILL)
     code = os.waitstatus_to_exitcode(os.waitpid(process, 0)[1])
     client.send(str(code).encode(), socket.MSG_NOSIGNAL)

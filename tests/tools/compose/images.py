@@ -19,6 +19,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import certifi
+from packaging.markers import Marker
 
 from tests.support import debian
 from tests.support.debian import NoPackages, Say
@@ -26,6 +27,7 @@ from tests.tools.compose import mirror
 from tests.tools.differential.hosts import Host
 
 ROOT = Path(__file__).parents[3]
+IMAGE_PYTHON = "3.13"
 LOCK = ROOT / "requirements" / "runtime.lock"
 BASE = "python"
 SERVICES = "services"
@@ -110,7 +112,7 @@ def wheels(say: Say) -> Path:
         "--only-binary",
         ":all:",
         "--python-version",
-        "3.13",
+        IMAGE_PYTHON,
         *(f"--platform={t}" for t in _platforms()),
     ]
     done = subprocess.run(
@@ -133,7 +135,18 @@ def _locked_packages() -> str:
     """The requirements that the Dockerfile installs: Shoal's, and its choice from dev.lock."""
     (choice,) = re.findall(r"sed -En '(.*?)'", mirror.DOCKERFILE.read_text())
     chosen = subprocess.check_output(["sed", "-En", choice, LOCK.with_name("dev.lock")], text=True)
-    return LOCK.read_text() + chosen
+    return _for_image_python(LOCK.read_text() + chosen)
+
+
+def _for_image_python(locked: str) -> str:
+    """Apply the lock's markers, because `pip download` would apply them to the Python that runs it."""
+    python = {"python_version": IMAGE_PYTHON, "python_full_version": f"{IMAGE_PYTHON}.0"}
+    entries = re.findall(r"^([a-z]\S+)(?: ; (.*?))? \\\n((?: +--hash.*\n)+)", locked, re.M)
+    return "".join(
+        f"{pin} \\\n{hashes}"
+        for pin, marker, hashes in entries
+        if not marker or Marker(marker).evaluate(python)
+    )
 
 
 def _platforms() -> Iterator[str]:
