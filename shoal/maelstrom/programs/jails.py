@@ -76,6 +76,9 @@ class NodeJailManager:
             APP: self.server.path_seen_by_server(self._folder),
             **{str(path): str(path) for path in shown or ()},
         }
+        memory_bytes = self.limits.memory_bytes
+        if self._choice.language == "javascript":
+            memory_bytes += node_js.reserved_bytes(self._choice.interpreter)
         return {
             "root": self.server.path_seen_by_server(start.directory),
             "hostname": start.name,
@@ -85,7 +88,7 @@ class NodeJailManager:
                 for target, source in readable.items()
             ],
             "limits": {
-                "memory_bytes": self.limits.memory_bytes,
+                "memory_bytes": memory_bytes,
                 "processes": self.limits.processes,
                 "cpu_s": math.ceil(self.limits.cpu_s * timeouts.timeout_scale_factor()),
                 "counts_addresses": shown is None,

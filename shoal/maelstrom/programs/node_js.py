@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import functools
+import os
+import re
 import shutil
 from pathlib import Path
 
@@ -20,6 +23,8 @@ OLDEST = (12, 22)
 """The oldest supported version, which Ubuntu 22.04 and Debian 11 ship."""
 MODERN = (14,)
 """The first version with the operators ?? and ?., which students' programs may use."""
+RESERVE_STEP_BYTES = 128 << 20
+"""Rounding down to this leaves only V8's reservation, and gives each run the same limit."""
 NEWER = "get a newer one from https://nodejs.org"
 
 
@@ -47,6 +52,23 @@ def require_supported_version(path: str) -> Version:
             f"{format_version(OLDEST)} or newer; {NEWER}"
         )
     return version
+
+
+@functools.cache
+def reserved_bytes(path: str) -> int:
+    """Return the memory that this Node.js reserves at its start, and that RLIMIT_DATA counts although unused.
+
+    Node.js 26 reserves 512 MiB for compiled code in this way, and Node.js 20 nothing. Raises StartError.
+    """
+    command = [path, "--print", "require('fs').readFileSync('/proc/self/status', 'utf8')"]
+    environment = {name: value for name, value in os.environ.items() if name != "NODE_OPTIONS"}
+    try:
+        done = timeouts.run(command, timeouts.Deadline(what=path), env=environment)
+    except TimeoutError:
+        raise StartTimedOut(f"{path} has not started in time: {timeouts.REMEDY}") from None
+    if (found := re.search(r"^VmData:\s*(\d+) kB", done.stdout, re.MULTILINE)) is None:
+        raise StartError(f"{path} cannot run a script: {done.stderr.strip()[-200:]}")
+    return int(found[1]) * 1024 // RESERVE_STEP_BYTES * RESERVE_STEP_BYTES
 
 
 def paths_to_mount(path: str) -> list[Path]:

@@ -160,6 +160,32 @@ const renameSync = fs.renameSync
 fs.renameSync = (from, to) => { renameSync(from, to); step('write') }
 fs.promises.rename = async (from, to) => fs.renameSync(from, to)
 fs.rename = (from, to, done) => { fs.promises.rename(from, to).then(() => process.nextTick(done, null), done) }
+
+// --- work that process.getActiveResourcesInfo does not list ---------------------------------------
+
+let unlistedJobs = 0
+const countCallback = original => function (...given) {
+  const done = given[given.length - 1]
+  if (typeof done !== 'function') return original.apply(this, given)
+  original.call(this, ...given.slice(0, -1), (...results) => { unlistedJobs--; done(...results) })
+  unlistedJobs++ // only now, because wrong arguments throw
+}
+const countPromise = original => async function (...given) {
+  // A stream of data can wait for a timer, and virtual time must go on for that.
+  const count = given[1] && given[1][Symbol.asyncIterator] ? 0 : 1
+  unlistedJobs += count
+  try {
+    return await original.apply(this, given)
+  } finally {
+    unlistedJobs -= count
+  }
+}
+// Node.js 26 reads and writes a whole file in one job of its thread pool.
+for (const name of ['readFile', 'writeFile', 'appendFile']) {
+  fs[name] = countCallback(fs[name])
+  fs.promises[name] = countPromise(fs.promises[name])
+}
+for (const name of ['pbkdf2', 'scrypt']) crypto[name] = countCallback(crypto[name])
 syncBuiltinESMExports()
 
 // --- turns --------------------------------------------------------------------------------------
@@ -204,7 +230,7 @@ const watchResources = () => {
   }
 }
 const activeResources = process.getActiveResourcesInfo || watchResources()
-const isBusy = () => activeResources().some(name => BUSY.test(name))
+const isBusy = () => unlistedJobs > 0 || activeResources().some(name => BUSY.test(name))
 
 // Calls `then` once all pending work has run: promises, immediates and file I/O.
 const settle = then => real.setImmediate(() => isBusy() ? settle(then) : then())

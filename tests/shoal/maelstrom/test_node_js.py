@@ -34,7 +34,7 @@ def test_a_missing_node_js_is_named_with_its_remedy(tmp_path, monkeypatch):
 
 @pytest.mark.slow
 def test_virtual_time_waits_for_immediates_and_files(node_js, tmp_path):
-    """Node.js 12 cannot list what it is busy with, and the shim finds that out in another way."""
+    """Node.js 12 cannot list what it is busy with, and the list of Node.js 26 lacks some jobs."""
     program = tmp_path / "program.js"
     program.write_text("""
         const fs = require('fs')
@@ -50,6 +50,13 @@ def test_virtual_time_waits_for_immediates_and_files(node_js, tmp_path):
           for (let i = 0; i < 20; i++) await new Promise(resolve => setImmediate(resolve))
           await fs.promises.readFile(__filename)
           await new Promise(resolve => fs.readFile(__filename, resolve))
+          await fs.promises.writeFile('state', 'a')
+          await new Promise(resolve => fs.appendFile('state', 'b', resolve))
+          const handle = await fs.promises.open('state', 'r+')
+          await handle.readFile()
+          await handle.writeFile('c')
+          await handle.close()
+          await new Promise(resolve => require('crypto').pbkdf2('a', 'b', 9999, 8, 'sha1', resolve))
           const isAtOnce = performance.now() - begun < 0.01
           answer(message, { type: 'echo_ok', echo: isAtOnce ? message.body.echo : 'time has passed' })
         })
