@@ -29,9 +29,17 @@ FILES_MAX = 500_000
 BYTES_MAX = 32 << 30
 MEMORY_BYTES_MAX = 1 << 30
 PIECE_BYTES = 1 << 20
+HEADER_BYTES_MAX = 16 << 20
 NOBODY = 65_534
 """The id that the kernel shows for one that is not mapped (user_namespaces(7))."""
 WHITEOUT, OPAQUE = ".wh.", ".wh..wh..opq"
+_EXTENDED_HEADERS = (
+    tarfile.XHDTYPE,
+    tarfile.XGLTYPE,
+    tarfile.SOLARIS_XHDTYPE,
+    tarfile.GNUTYPE_LONGNAME,
+    tarfile.GNUTYPE_LONGLINK,
+)
 _CAPABILITY = "security.capability"
 _CAPABILITY_HEADER = f"SCHILY.xattr.{_CAPABILITY}"
 
@@ -46,8 +54,6 @@ class _ForwardSeekingPipe:
         self._pipe, self._position = pipe, 0
 
     def read(self, count: int) -> bytes:
-        if not 0 <= count <= 16 * PIECE_BYTES:
-            raise ValueError(f"it has a header of {count} bytes")
         data = self._pipe.read(count)
         self._position += len(data)
         return data
@@ -62,10 +68,20 @@ class _ForwardSeekingPipe:
             pass
 
 
+class _LimitedTarInfo(tarfile.TarInfo):
+    """Refuses an extended header that is too large, because tarfile reads all of it into memory."""
+
+    def _proc_member(self, tar: tarfile.TarFile) -> tarfile.TarInfo:  # tarfile's hook for subclasses
+        if self.type in _EXTENDED_HEADERS and not 0 <= self.size <= HEADER_BYTES_MAX:
+            raise ValueError(f"it has a header of {self.size} bytes")
+        return cast("tarfile.TarInfo", super()._proc_member(tar))  # type: ignore[misc]
+
+
 def open_tar_reader(pipe: IO[bytes]) -> tarfile.TarFile:
     """Open a tar archive for sequential reading. Raises ValueError."""
     try:
-        return tarfile.TarFile(fileobj=cast("IO[bytes]", _ForwardSeekingPipe(pipe)), copybufsize=PIECE_BYTES)
+        file = cast("IO[bytes]", _ForwardSeekingPipe(pipe))
+        return tarfile.TarFile(fileobj=file, tarinfo=_LimitedTarInfo, copybufsize=PIECE_BYTES)
     except tarfile.ReadError:
         raise ValueError("it is no tar archive") from None
 
