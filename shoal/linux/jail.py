@@ -91,7 +91,9 @@ def parse_jail(values: Mapping[str, Any]) -> Jail:
 
 def interpreter_paths() -> list[str]:
     """Return the directories and files from which this Python imports."""
-    return [sys.base_prefix, sys.prefix, *(path for path in sys.path if os.path.isabs(path))]
+    # If the prefix is a symlink, as pyenv's can be, the libraries still look for their data at its target.
+    prefixes = dict.fromkeys([sys.base_prefix, os.path.realpath(sys.base_prefix), sys.prefix])
+    return [*prefixes, *(path for path in sys.path if os.path.isabs(path))]
 
 
 def unshare() -> None:
