@@ -382,7 +382,7 @@ def _choose_replayable_address(
     taken, last, family = seen
     what = _address_replay_key(f"IPv{family}", draft)
     avoided = {} if recorded_choice(rng, what) else values_reserved_for_replay(rng)
-    unavailable = ChainMap(avoided, taken) if avoided else taken
+    unavailable: Mapping[Any, Any] = ChainMap(avoided, taken) if avoided else taken
     address = reservations.reserve_address(view, network, draft.id, unavailable, last, family)
     return record_choice(rng, what, address, lambda candidate: candidate not in taken)
 

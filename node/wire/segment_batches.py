@@ -213,4 +213,4 @@ def _count_equal_datagrams(expected: memoryview, batch: bytes, size: int) -> int
     if batch.startswith(expected):
         return -(-len(expected) // size)
     differences = np.frombuffer(expected, np.uint8) != np.frombuffer(batch, np.uint8, len(expected))
-    return int(differences.argmax()) // size
+    return int(differences.argmax(axis=0)) // size

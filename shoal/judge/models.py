@@ -119,6 +119,7 @@ class Counter(Model):
     """A number. ``add`` takes an amount, which may be negative; ``read`` returns the sum."""
 
     knows_clients = False
+    initial: int
 
     def __init__(self, initial: int = 0) -> None:
         self.initial = initial

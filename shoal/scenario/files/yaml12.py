@@ -44,14 +44,14 @@ _CORE = (
 class Yaml12Loader(yaml.SafeLoader):
     """Parses YAML. Raises MarkedYAMLError if there are too many nodes, or if they are nested too deep."""
 
-    yaml_implicit_resolvers: dict[str, list[tuple[str, re.Pattern[str]]]] = {}  # noqa: RUF012 - PyYAML's way
+    yaml_implicit_resolvers = {}  # noqa: RUF012 - PyYAML's way
 
     def __init__(self, text: str) -> None:
         super().__init__(text)
         self._depth = 0
         self._count = self._merged = 0
 
-    def compose_node(self, parent: yaml.Node | None, index: Any) -> yaml.Node | None:
+    def compose_node(self, parent: yaml.Node | None, index: Any) -> yaml.Node:
         """Parse the next YAML node, and raise an error if the document is too large or too deeply nested."""
         self._depth += 1
         self._count += 1
@@ -60,7 +60,7 @@ class Yaml12Loader(yaml.SafeLoader):
             mark = self.peek_event().start_mark  # type: ignore[no-untyped-call]
             raise yaml.composer.ComposerError(None, None, reason, mark)
         is_alias = self.check_event(yaml.AliasEvent)
-        node: yaml.Node | None = super().compose_node(parent, index)
+        node = super().compose_node(parent, index)
         self._depth -= 1
         if isinstance(node, yaml.MappingNode) and not is_alias:
             self._merge_mappings(node)

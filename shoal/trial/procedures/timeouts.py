@@ -7,6 +7,7 @@ import dataclasses
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from functools import partial
+from typing import Any
 
 from shoal.cluster.calls.entries import ANSWERED, Call, Connection, Link, link_of
 from shoal.node.chaos.faults import Direction, IpProtocol
@@ -286,9 +287,8 @@ async def hold_connection(trial: Trial) -> None:
     await trial.copy.wait_for_turn()
     faults = [await trial.inject(drop_new_connections(trial, trial.site.link))]
     wait = _UnansweredConnection(trial, faults, trial.stage.now())
-    faults.append(
-        await trial.inject(LoseRequestStep(**trial.scope_of(trial.site) | {"request": "*", "skip": 0}))
-    )
+    all_calls: dict[str, Any] = {**trial.scope_of(trial.site), "request": "*", "skip": 0}
+    faults.append(await trial.inject(LoseRequestStep(**all_calls)))
     for _ in range(POOL_RUNS_MAX):
         if (run := await wait.run_tests()) is None:
             break

@@ -67,12 +67,12 @@ class NetworkSocket(FileDescription):
             # The same response may have delivered the bytes that follow.
             channel.data = data if channel.data is None else data + channel.data
             channel.ready |= READABLE
-        data = channel.data[:count]
+        taken: bytes = channel.data[:count]
         if not flags & real.MSG_PEEK:
             channel.data = channel.data[count:]
             if not channel.data:
                 channel.mark_consumed()
-        return data
+        return taken
 
     def receive_datagram(self, count: int, flags: int) -> tuple[bytes, tuple[str, int]]:
         """Return the oldest datagram, cut to ``count`` bytes, and its sender."""

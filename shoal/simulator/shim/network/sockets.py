@@ -188,14 +188,11 @@ class Socket(BaseSocket):
         flags = arguments.c_int(rest[0]) if len(rest) == 2 else 0
         if self._type == STREAM:
             return self.send(data, flags)
-        sent: int
         if self._family == UNIX:
             timeout = 0.0 if flags & real.MSG_DONTWAIT else self._timeout
-            sent = self._file.send_datagram(bytes(data), rest[-1], timeout)
-            return sent
+            return int(self._file.send_datagram(bytes(data), rest[-1], timeout))
         to = resolve_socket_address(rest[-1], "sendto")
-        sent = self._wait_until_ready(WRITABLE, flags).send_datagram(bytes(data), to)
-        return sent
+        return int(self._wait_until_ready(WRITABLE, flags).send_datagram(bytes(data), to))
 
     def sendmsg(self, buffers: Any, ancdata: Any = (), flags: int = 0, address: Any = None) -> int:
         """Send the joined buffers. Raises UnsupportedCall for ancillary data."""
