@@ -38,12 +38,19 @@ exit 1
 """
 USER_SITE_FIRST = (
     "import os, site, sys; user = site.getusersitepackages(); "
-    "sys.flags.no_user_site or user in sys.path or not os.path.isdir(user) "
+    "sys.flags.no_user_site or not os.path.isdir(user) or (user in sys.path and sys.path.remove(user)) "
     "or sys.path.insert(sys.path.index({packages!r}), user)"
 )
 """A line of a .pth file. In a virtual environment, the packages of `pip install --user` would come last."""
-NO_BASE_PACKAGES = "import site; site.PREFIXES.clear()"
-"""pip allows `--user` only if the base installation's packages are included. This line takes that back."""
+NO_BASE_PACKAGES = (
+    "import site, sys; site.PREFIXES.clear(); "
+    "unwanted = set(site.getsitepackages([sys.base_prefix])) - set({wanted!r}); "
+    "list(map(sys.path.remove, unwanted.intersection(sys.path)))"
+)
+"""pip allows `--user` only if the base installation's packages are included. This line takes that back.
+
+From Python 3.15 on, all folders are on the path before such a line runs (PEP 829), so it also removes them.
+"""
 
 
 def python_environment(python: PythonInterpreter) -> tuple[str, ...]:
@@ -81,7 +88,7 @@ def _write_environment(python: PythonInterpreter, new: Path) -> None:
     Path(f"{new}{PREFIX}/pyvenv.cfg").write_text(settings)
     others = [folder for folder in python.package_folders if folder != packages]
     lines = [
-        NO_BASE_PACKAGES,
+        NO_BASE_PACKAGES.format(wanted=[packages, *others]),
         USER_SITE_FIRST.format(packages=packages),
         *others,  # as plain lines, which pip leaves out when it builds a package in isolation
         *(f"import site; site.addsitedir({folder!r})" for folder in others if folder.endswith("-packages")),

@@ -163,6 +163,11 @@ def test_pip_installs_beside_the_packages_of_the_machine(sh: Terminal, build: Bu
     assert sh("docker run --rm python hers") == "hers 1 False"
 
 
+def test_the_packages_of_her_environments_base_are_hidden(sh: Terminal) -> None:
+    program = "import site, sys; print(set(sys.path) & set(site.getsitepackages([sys.base_prefix])))"
+    assert sh(f"docker run --rm python python -c '{program}'") == "set()"
+
+
 @pytest.mark.usefixtures("further_ids")
 @pytest.mark.parametrize(
     "steps",
