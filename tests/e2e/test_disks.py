@@ -42,8 +42,9 @@ for name in ("fsync", "fdatasync"):
     os.write(file := new(name), text); getattr(os, name)(file)
 for name in ("O_SYNC", "O_DSYNC"):
     os.write(new(name, getattr(os, name)), text)
-for name in ("RWF_SYNC", "RWF_DSYNC"):
-    os.pwritev(new(name), [text], 0, getattr(os, name))
+vector = (ctypes.c_size_t * 2)(ctypes.cast(text, ctypes.c_void_p).value, len(text))
+for name, flag in (("RWF_SYNC", 4), ("RWF_DSYNC", 2)):  # conda-forge's os.pwritev takes no flags
+    assert libc.pwritev2(new(name), vector, 1, ctypes.c_long(0), flag) == len(text)
 aligned = mmap.mmap(-1, 4096); aligned[:] = text
 os.write(new("O_DIRECT", os.O_DIRECT | os.O_DSYNC), aligned)
 os.ftruncate(file := new("msync"), 4096); mapped = mmap.mmap(file, 4096); mapped[:] = text; mapped.flush()
