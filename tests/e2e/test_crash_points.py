@@ -193,5 +193,7 @@ while True: os.write(log, b"x"); os.fsync(log); time.sleep(0.05)
     scenario = {"title": "t", "nodes": 1, "containers": {"db": db}, "chaos": [chaos]}
     result = play(parse(json.dumps(scenario)), NAME)
     points = [point for fault in result.faults for point in re.findall(r"just (\w+ \w+)", fault.what)]
-    assert len(points) == len(set(points)) == len(result.coverage.hit_points)
+    assert len(set(points)) == len(result.coverage.hit_points)
+    # Chance decides how a power failure before a sync tears the write, so a sweep may repeat that point.
+    assert {point for point in points if points.count(point) > 1} <= {"before sync"}
     assert {*points} >= {"before write", "after write", "before sync", "after sync"}
