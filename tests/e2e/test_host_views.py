@@ -147,7 +147,8 @@ def test_a_vxlan_device_of_the_user_shares_the_port_of_the_overlays(shell):
 def without_arp_and_numbers(trace):
     """Return the packets of a trace. Whether it has ARP depends on the age of the senders' caches."""
     packets = [packet for packet in trace.strip().split("\n\n") if not packet.startswith("ARP ")]
-    return re.sub(r"[\d. ]+", " ", "\n\n".join(packets))
+    text = re.sub(r", [\d.]+ m?s\b", "", "\n\n".join(packets))  # a duration of zero is left out
+    return re.sub(r"[\d. ]+", " ", text)
 
 
 def test_a_trace_is_the_same_whether_or_not_the_kernel_forwards(shell):

@@ -75,6 +75,7 @@ def test_a_cluster_comes_up_and_goes_without_a_trace(shoal) -> None:  # type: ig
 
 
 @pytest.mark.long
+@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded:DeprecationWarning")  # the child execs
 def test_closing_the_terminal_stops_the_cluster_in_it_and_keeps_it(shoal) -> None:  # type: ignore[no-untyped-def]
     pid, terminal = pty.fork()
     if pid == 0:

@@ -71,8 +71,10 @@ def test_a_trace_from_the_machine_includes_its_link(user, tmp_path):
     user("docker service create -q --name web -p 24180:80 --constraint node.labels.site==us nginx 2>&1")
     user("curl -s --retry 20 --retry-all-errors --retry-delay 1 localhost:24180")
     told = user("shoal trace localhost:24180")
-    assert "link from home to eu, 100ms" in told
-    assert 395 <= traced_ms(told) < 490
+    # Either host can be the first to get localhost. From node-1, the request must go on to the task.
+    site, expected_ms = ("eu", 400) if "your machine > node-1" in told else ("us", 200)
+    assert f"link from home to {site}, 100ms" in told
+    assert expected_ms - 5 <= traced_ms(told) < expected_ms + 90
 
 
 @pytest.mark.long

@@ -14,6 +14,7 @@ import socket
 import subprocess
 import sys
 import tarfile
+import urllib.error
 import urllib.request
 from pathlib import Path
 
@@ -139,6 +140,9 @@ def test_traefik_follows_a_scaled_service(do, tmp_path):
                 request, timeout=2
             ) as page:
                 return re.search(r"Hostname: (\w+)", page.read().decode())[1]
+        except urllib.error.HTTPError as response:
+            response.close()
+            return None
         except OSError:
             return None
 

@@ -54,7 +54,9 @@ class HostLogs:
             with opener.open(request, timeout=METRICS_S * timeouts.timeout_scale_factor()) as answer:
                 return str(answer.read().decode())
         except urllib.error.HTTPError as error:
-            raise ClusterError(f"{config.name}: {error.read().decode(errors='replace').strip()}") from None
+            with error:
+                message = error.read().decode(errors="replace").strip()
+            raise ClusterError(f"{config.name}: {message}") from None
         except OSError as error:
             raise ClusterError(f"{config.name} does not answer: {error}") from None
 
