@@ -119,6 +119,7 @@ def test_the_usual_commands_of_compose_do_what_a_script_expects(project):
 
 
 @pytest.mark.long
+@pytest.mark.alone
 @pytest.mark.parametrize("verb", ["exec -T", "run --rm"])
 def test_a_bug_is_found_and_played_again_although_the_script_ends_with_down(project, verb):
     script = f"""
@@ -234,6 +235,7 @@ def test_what_would_undo_an_experiment_is_refused_with_its_reason(project):
 
 
 @pytest.mark.long
+@pytest.mark.alone
 def test_tests_behind_a_wait_for_health_meet_an_outage(project):
     check = "services: {store: {healthcheck: {test: 'true', interval: 1s}}}"
     (project.folder / "compose.override.yaml").write_text(check)
@@ -243,6 +245,7 @@ def test_tests_behind_a_wait_for_health_meet_an_outage(project):
 
 
 @pytest.mark.long
+@pytest.mark.alone
 @pytest.mark.parametrize(("bug", "effect"), [("gives-up", "stays broken"), ("", "fails meanwhile")])
 def test_tests_behind_a_probe_in_the_store_meet_its_outage(project, bug, effect):
     (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")
