@@ -28,7 +28,9 @@ from tests.tools.differential.hosts import Host
 
 ROOT = Path(__file__).parents[3]
 IMAGE_PYTHON = "3.13"
-LOCK = ROOT / "requirements" / "runtime.lock"
+RELEASE = "b9ef8d5d"
+RELEASES_OF_THE_CLUSTER = {"0.6.0": "1f18af39", "0.7.0": "aa1a7e42"}
+"""The releases whose images upgrade.py builds, each with its own locked packages."""
 BASE = "python"
 SERVICES = "services"
 DEBIAN = "debian"
@@ -98,44 +100,51 @@ def _served(host: Host, folder: Path, port: int) -> Iterator[None]:
 
 
 def wheels(say: Say) -> Path:
-    """A folder for each locked package, with its file for the base image. Raises NoPackages."""
-    locked = _locked_packages()
-    name = hashlib.sha256(locked.encode()).hexdigest()[:16]
+    """A folder for each locked package, with its files for the base image. Raises NoPackages."""
+    locks = [_locked_packages(commit) for commit in ("", RELEASE, *RELEASES_OF_THE_CLUSTER.values())]
+    name = hashlib.sha256("".join(locks).encode()).hexdigest()[:16]
     folder = debian.cache() / "wheels" / name
     if folder.exists():
         return folder
     say("downloading the locked packages")
     shutil.rmtree(folder.parent, ignore_errors=True)  # those of an older lock
     making = folder.with_name("making")
-    wanted = ["--no-deps", "--require-hashes", "--requirement", "/dev/stdin", "--dest", str(making)]
-    fitting = [
-        "--only-binary",
-        ":all:",
-        "--python-version",
-        IMAGE_PYTHON,
-        *(f"--platform={t}" for t in _platforms()),
-    ]
-    done = subprocess.run(
-        [sys.executable, "-m", "pip", "download", *wanted, *fitting],
-        input=locked,
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    if done.returncode != 0:
-        raise NoPackages(f"pip cannot download the locked packages: {done.stderr.strip()}")
+    for locked in locks:
+        _download(locked, making)
     for wheel in list(making.iterdir()):
         project = re.sub(r"[-_.]+", "-", wheel.name.partition("-")[0]).lower()  # as PEP 503 has it
-        (making / project).mkdir()
+        (making / project).mkdir(exist_ok=True)
         wheel.rename(making / project / wheel.name)
     return making.rename(folder)
 
 
-def _locked_packages() -> str:
-    """The requirements that the Dockerfile installs: Shoal's, and its choice from dev.lock."""
-    (choice,) = re.findall(r"sed -En '(.*?)'", mirror.DOCKERFILE.read_text())
-    chosen = subprocess.check_output(["sed", "-En", choice, LOCK.with_name("dev.lock")], text=True)
-    return _for_image_python(LOCK.read_text() + chosen)
+def _download(locked: str, folder: Path) -> None:
+    wanted = ["--no-deps", "--require-hashes", "--requirement", "/dev/stdin", "--dest", str(folder)]
+    fitting = ["--only-binary", ":all:", "--python-version", IMAGE_PYTHON]
+    fitting += [f"--platform={tag}" for tag in _platforms()]
+    command = [sys.executable, "-m", "pip", "download", *wanted, *fitting]
+    done = subprocess.run(command, input=locked, capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise NoPackages(f"pip cannot download the locked packages: {done.stderr.strip()}")
+
+
+def _locked_packages(commit: str) -> str:
+    """The requirements that the Dockerfile of a commit installs: Shoal's, and its choice from dev.lock.
+
+    Without a commit, the files are those of the checkout.
+    """
+
+    def read(path: str) -> str:
+        if not commit:
+            return (ROOT / path).read_text()
+        return subprocess.check_output(["git", "-C", ROOT, "show", f"{commit}:{path}"], text=True)
+
+    locked = read("requirements/runtime.lock")
+    for choice in re.findall(r"sed -En '(.*?)'", read("deploy/Dockerfile")):
+        locked += subprocess.check_output(
+            ["sed", "-En", choice], input=read("requirements/dev.lock"), text=True
+        )
+    return _for_image_python(locked)
 
 
 def _for_image_python(locked: str) -> str:

@@ -7,11 +7,9 @@ from __future__ import annotations
 
 import re
 
-from tests.tools.compose.images import BASE, ROOT
+from tests.tools.compose.images import BASE, RELEASE, RELEASES_OF_THE_CLUSTER, ROOT
 from tests.tools.compose.terminal import Console, block_of
 
-RELEASE = "b9ef8d5d"
-RELEASES_OF_THE_CLUSTER = {"0.6.0": "1f18af39", "0.7.0": "aa1a7e42"}
 UP = "docker compose up --wait --build"
 ON = 'on() { docker -H "tcp://$(docker compose port --index "$1" node 2375)" "${@:2}"; }'
 STATE = """
