@@ -6,7 +6,6 @@ import contextlib
 import json
 import os
 import signal
-import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
@@ -21,6 +20,7 @@ from shoal.scenario.ready.drivers import etcd, mongodb, mysql, nats, postgres, z
 from shoal.scenario.ready.session import AccessDenied, NoEffect, Tunnels
 from shoal.scenario.schema.background import ScenarioTraffic
 from tests.node.calls.test_real_drivers import HOST, postgresql, run, serving  # noqa: F401 - a fixture
+from tests.support.loopback_tunnels import connect_on_loopback
 from tests.support.session import need_command
 from tests.support.waiting import wait_until
 from tests.tools.real_bugs.table import CLUSTERS
@@ -28,17 +28,12 @@ from tests.tools.real_bugs.table import CLUSTERS
 pytestmark = [pytest.mark.long, pytest.mark.timeout(900)]
 
 
-class LoopbackTunnels(Tunnels):
-    def open(self, server=None):
-        self._opened.append(opened := socket.create_connection((HOST, self.server[1])))
-        return opened
-
-
 @contextlib.contextmanager
 def connected(kind, port, *login, members=("db",)):
     system = kind.__module__.rpartition(".")[2]
     spec = ScenarioTraffic(source=members, system=system, model="cas-register", port=port)
-    session = kind(spec, Login(*login), LoopbackTunnels(None, spec))
+    tunnels = Tunnels(lambda tunnel, *_: connect_on_loopback(tunnel, HOST, port), spec)
+    session = kind(spec, Login(*login), tunnels)
     session.timeout_s = 30
     try:
         session.connect()
@@ -47,8 +42,7 @@ def connected(kind, port, *login, members=("db",)):
         session.tunnels.cut()
         with contextlib.suppress(Exception):
             session.cleanup.close()
-        for opened in session.tunnels._opened:
-            opened.close()
+        tunnels.close()
 
 
 def test_postgres_leaves_no_setting_in_its_session(postgresql):  # noqa: F811

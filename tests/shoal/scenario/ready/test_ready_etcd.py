@@ -27,9 +27,9 @@ def start_etcd(live, tmp_path):
     shutil.copy(find_binary(), tmp_path / "etcd")
     tmp_path.chmod(0o755)
 
-    def start(address="0.0.0.0:2379", data="/tmp/data"):
+    def start(address="0.0.0.0:2379", first="true"):
         urls = f"--listen-client-urls http://{address} --advertise-client-urls http://{address}"
-        command = f"exec /app/etcd --data-dir {data} --bcrypt-cost 4 {urls}"
+        command = f"{first}; exec /app/etcd --data-dir /tmp/data --bcrypt-cost 4 {urls}"
         return live.run("db", "sh", "-c", command, image="host", files=tmp_path, network="net")
 
     return start
@@ -61,7 +61,7 @@ def test_a_write_is_unknown_in_a_pause_and_fails_while_the_server_is_down(live, 
 
 @pytest.mark.long
 def test_a_server_without_a_disk_loses_the_writes_of_another_container(live, start_etcd):
-    server = start_etcd("0.0.0.0:4001", "/dev/shm/data")
+    server = start_etcd("0.0.0.0:4001", first="rm -rf /tmp/data")  # its log would fill /dev/shm
     app = live.run("app", image="host", network="net")
     load = live.workload("set", [app], system="etcd", to="db", port=4001, settle="2s")
     live.do("wait", until="write")

@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import signal
-import socket
 import time
 from types import SimpleNamespace
 
@@ -18,9 +17,10 @@ from shoal.judge import Outcome
 from shoal.scenario.docker.stores import Login
 from shoal.scenario.models.base import Request
 from shoal.scenario.ready import connection
-from shoal.scenario.ready.session import AccessDenied, NoEffect, NotPrimary, Tunnels, Unconfirmed
+from shoal.scenario.ready.session import AccessDenied, NoEffect, NotPrimary, Unconfirmed
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.systems import HTTP, SYSTEMS
+from tests.support.loopback_tunnels import connect_on_loopback
 from tests.support.ready_servers import LOGINS, PASSWORD, running_server
 from tests.support.waiting import TIMEOUT_S, until
 
@@ -35,12 +35,6 @@ WRITES_AND_READS = {
     "log": ([("append", 1), ("append", 2)], [(1, 2)]),
     "list-append": ([("begin", None), ("append", 1), ("append", 2), ("commit", None)], [(1, 2)]),
 }
-
-
-class LoopbackTunnels(Tunnels):
-    def open(self, server=None):
-        self._opened.append(opened := socket.create_connection(server or self.server))
-        return opened
 
 
 class Client(connection.ServerConnection):
@@ -58,7 +52,7 @@ class Client(connection.ServerConnection):
         testbed = SimpleNamespace(
             now=time.monotonic,
             sleep_until=lambda moment: asyncio.sleep(moment - time.monotonic()),
-            connect_tunnel=lambda *_: None,
+            connect_tunnel=lambda _node, _container, *where: connect_on_loopback(*where),
         )
         docker = SimpleNamespace(containers={"db": SimpleNamespace(node="node-1")})
         super().__init__(spec, "db", login or LOGINS.get(server.system, Login()), testbed, docker)
@@ -88,8 +82,7 @@ class Client(connection.ServerConnection):
 
 
 @pytest.fixture
-def connect(monkeypatch):
-    monkeypatch.setattr(connection, "Tunnels", LoopbackTunnels)
+def connect():
     with contextlib.ExitStack() as opened:
 
         def connect(*arguments, **options):
