@@ -122,6 +122,9 @@ class Socket(BaseSocket):
 
     def recv(self, count: int, flags: int = 0) -> bytes:
         count = arguments.buffer_size(count, "recv")
+        # ssl reads from a listening socket before it wraps it, and expects this error (recv(2)).
+        if self._type == STREAM and self._family != UNIX and self._fd >= 0 and self._file.remote is None:
+            raise os_error(errno.ENOTCONN)
         data: bytes = self._wait_until_ready(READABLE, flags).read(count, flags)
         if flags & real.MSG_WAITALL and self._type == STREAM:
             while len(data) < count and (more := self._wait_until_ready(READABLE).read(count - len(data))):

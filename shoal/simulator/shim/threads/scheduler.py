@@ -259,6 +259,7 @@ class ThreadHandle:
 
     def __init__(self, ident: int | None = None) -> None:
         self.ident = ident
+        self.is_started = ident is not None
         self._is_done = False
         self._thread: Thread | None = None
 
@@ -268,11 +269,15 @@ class ThreadHandle:
         return self._is_done
 
     def _set_done(self) -> None:
+        if not self.is_started:
+            raise RuntimeError("thread not started")
         self._is_done = True
         ThreadHandle.running.pop(self, None)
 
     def join(self, timeout: float | None = None) -> None:
         """Wait until the thread has ended."""
+        if not self.is_started:
+            raise RuntimeError("thread not started")
         if self._thread is Threads.current:
             raise RuntimeError("Cannot join current thread")
         wait_for(None if timeout is None or timeout < 0 else Clock.now + timeout, lambda: self._is_done)
@@ -283,6 +288,9 @@ def start_joinable_thread(
 ) -> ThreadHandle:
     """Replace _thread.start_joinable_thread (Python 3.13 and later)."""
     handle = handle or ThreadHandle()
+    if handle.is_started:
+        raise RuntimeError("thread already started")
+    handle.is_started = True
 
     def run() -> None:
         handle.ident = _current_thread_id()

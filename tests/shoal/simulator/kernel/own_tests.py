@@ -7,9 +7,14 @@ from __future__ import annotations
 
 import io
 import json
+import os
 import sys
+import threading
 import unittest
 from collections.abc import Iterator
+
+LIMIT_S = 1200
+"""Of virtual time, in which a test that waits for ever would otherwise keep the simulator busy."""
 
 
 def tests_of(suite: unittest.TestSuite) -> Iterator[unittest.TestCase]:
@@ -24,7 +29,15 @@ def main(module: str, left_out: set[str]) -> None:
     found = unittest.defaultTestLoader.loadTestsFromName(module)
     suite = unittest.TestSuite(test for test in tests_of(found) if name_of(test, module) not in left_out)
     written = io.StringIO()
-    result = unittest.TextTestRunner(written, verbosity=0).run(suite)
+
+    def give_up() -> None:
+        print("This test does not end:", written.getvalue().splitlines()[-1], file=sys.__stdout__, flush=True)
+        os._exit(1)
+
+    watchdog = threading.Timer(LIMIT_S, give_up)
+    watchdog.daemon = True
+    watchdog.start()
+    result = unittest.TextTestRunner(written, verbosity=2).run(suite)
     bad = [*result.errors, *result.failures, *((test, "") for test in result.unexpectedSuccesses)]
     failed = sorted({name_of(getattr(test, "test_case", test), module) for test, _ in bad})
     print(written.getvalue(), file=sys.stderr)

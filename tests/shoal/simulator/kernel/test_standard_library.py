@@ -25,7 +25,11 @@ IN_C = "it looks at details of the objects in C that are replaced"
 
 FAILS: dict[str, dict[str, str]] = {
     "test_httplib": {},
-    "test_httpservers": {"ScriptTestCase.test_server_test_ipv6": IPV6},
+    "test_httpservers": {
+        "CommandLineRunTimeTestCase.test_http_client": PROCESSES,
+        "CommandLineRunTimeTestCase.test_https_client": PROCESSES,
+        "ScriptTestCase.test_server_test_ipv6": IPV6,
+    },
     "test_xmlrpc": {},
     "test_smtplib": {},
     "test_urllib2_localnet": {},
@@ -48,12 +52,17 @@ FAILS: dict[str, dict[str, str]] = {
     "test_thread": {},
     "test_asyncio.test_streams": {
         "StreamTests.test_read_all_from_pipe_reader": PROCESSES,
-        "StreamTests.test_unclosed_resource_warnings": "a socket warns here, too, that nobody has closed it",
     },
     "test_asyncio.test_sock_lowlevel": {},
     "test_asyncio.test_locks": {},
     "test_asyncio.test_sendfile": {},
 }
+if sys.version_info >= (3, 15):
+    FAILS["test_thread"]["ThreadRunningTests.test_unraisable_exception"] = IN_C
+else:
+    FAILS["test_asyncio.test_streams"]["StreamTests.test_unclosed_resource_warnings"] = (
+        "a socket warns here, too, that nobody has closed it"
+    )
 NOT_BEGUN: dict[str, dict[str, str]] = {
     "test_queue": {
         "PySimpleQueueTest.test_many_threads_nonblock": "it waits 10 microseconds a million times",
