@@ -38,6 +38,7 @@ from shoal.course.submissions import write_files
 from shoal.guest.kernel.build import kernel_cache_entry
 from shoal.guest.kernel.source import KernelSource
 from shoal.guest.machine import GuestMachine
+from shoal.machine.architecture import why_no_guest_kernel
 from shoal.maelstrom.programs.compiled.builder import BuildError
 from shoal.maelstrom.programs.compiled.languages import COMPILERS
 from shoal.maelstrom.programs.launcher import StartError
@@ -139,7 +140,7 @@ def regrade_if_needed(job: GradingJob, first: Grading, stop: Event | None = None
         return first
     because = first.gaps[0] if first.gaps else LOST_POINTS
     try:
-        if not (job.builds_kernel or kernel_cache_entry(KernelSource.from_environment()).folder.is_dir()):
+        if not job.builds_kernel and _lacks_buildable_kernel():
             note = f"Your teacher's grader would try it again with real programs, because {because}. {OFFER}"
             return _with_note(first, note, is_remark=False, digest="")
         second = _grade_with_real_programs(job, stop)
@@ -158,6 +159,13 @@ def regrade_if_needed(job: GradingJob, first: Grading, stop: Event | None = None
         digest = "" if real.needs_review else real.digest
         return _with_note(second, note, is_remark=True, real_programs=True, digest=digest, marks=marks)
     return _with_note(first, f"{note} They give no more points.", is_remark=False, real_programs=True)
+
+
+def _lacks_buildable_kernel() -> bool:
+    """Return whether the cache has no guest kernel, on a machine where a build could provide it."""
+    if why_no_guest_kernel():
+        return False
+    return not kernel_cache_entry(KernelSource.from_environment()).folder.is_dir()
 
 
 def _fill_undecided_marks(first: Grading, real: Grade) -> tuple[LabCheckResult, ...]:

@@ -75,10 +75,11 @@ def test_a_lab_on_arm_advises_what_runs_a_lab(on_arm: Shell, jails: None, docker
         export SHOAL_HOME=$(mktemp -d); trap 'shoal down; rm -r $SHOAL_HOME' EXIT
         shoal lab start 2 --as student && cd lab-02-bridge
         echo "docker run --rm alpine awk 'BEGIN { print 1 }'" >answer.sh
-        shoal lab run""")
+        XDG_CACHE_HOME=$SHOAL_HOME/empty-cache shoal lab run""")
     assert code != 0
     assert "grade it on an x86-64 machine, or start the lab with --live" in said
     assert "shoal play" not in said
+    assert "--build-kernel" not in said
 
 
 @pytest.mark.parametrize(
