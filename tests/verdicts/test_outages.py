@@ -27,11 +27,13 @@ from tests.verdicts.test_automatic_checks import (
     FORGETS_PAGE,
     KILL,
     SERVE,
+    SET,
     STOP_DB,
     restarts_as,
     stopping_at_once,
 )
 
+REFUSES_WRITES_FOR_20_S = restarts_as(f"touch /tmp/stuck; sleep 20; rm /tmp/stuck; {SERVE}")
 CASES = {
     "it breaks within settle": (
         served(restarts_as(breaks(12)), KILL, settle="15s", lasts="12s"),
@@ -45,6 +47,16 @@ CASES = {
     ),
     "it is back within the settle of its traffic": (
         served(restarts_as(f"sleep 20; {SERVE}"), KILL, traffic=[FETCH | {"settle": "20s"}], settle="30s"),
+        "passed",
+        "PASSED",
+    ),
+    "it takes writes after the settle of its workload": (
+        served(REFUSES_WRITES_FOR_20_S, KILL, traffic=[SET | {"settle": "5s"}], settle="30s"),
+        "failed",
+        "its writes still fail",
+    ),
+    "it takes writes within the settle of its workload": (
+        served(REFUSES_WRITES_FOR_20_S, KILL, traffic=[SET | {"settle": "20s"}], settle="30s"),
         "passed",
         "PASSED",
     ),

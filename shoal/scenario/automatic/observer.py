@@ -80,9 +80,10 @@ class ProgramObserver:
             self.watches.describe_competing_leaders, self.say, self.is_intact
         )
         if self.parties.tests_programs:
-            if requests and _exit_count(facts := await self.read_facts()):
+            if (requests or workloads) and _exit_count(facts := await self.read_facts()):
                 await asyncio.gather(
-                    *(prober.try_failing_requests(facts, traffic, *entry) for entry in requests.items())
+                    *(prober.try_failing_requests(facts, traffic, *entry) for entry in requests.items()),
+                    *(prober.try_failing_writes(facts, workload) for workload in workloads),
                 )
             self._of_last_end = await prober.watch_containers()
         else:  # the swarm has its own check of recovery, but that cannot see a request that is wrong

@@ -37,6 +37,8 @@ from shoal.scenario.worlds.testbed import StepFailed, Testbed
 POLL_S = 0.5
 QUIET_S = 6.0
 """A wait that lasts longer than this is announced in a progress line."""
+TrafficKey = int | WorkloadRunner
+"""Identifies an entry of `traffic`: requests by their index, and writes by their workload."""
 
 
 @dataclass(slots=True)
@@ -52,8 +54,8 @@ class RecoveryProber:
     """When the wait began, on the clock of Shoal's timeouts, which runs slower on a busy machine."""
     _due: float = math.inf
     _announced: set[str] = field(default_factory=set)
-    _late_requests: dict[int, TrafficCheck] = field(default_factory=dict)
-    """By the index of their `traffic` entry, the requests that have already spent their `settle` in vain."""
+    _late: dict[TrafficKey, TrafficCheck] = field(default_factory=dict)
+    """The checks of the requests and writes that have already spent their `settle` in vain."""
 
     async def watch_containers(self, *, only_restarts: bool = False) -> list[CheckOutcome]:
         """Poll the containers until each is known to be up or to stay down, and return their outcomes.
@@ -146,19 +148,38 @@ class RecoveryProber:
     ) -> None:
         """Let failing requests spend their `settle` now, before the watch of restarted servers adds time."""
         check = _check_of_requests(facts, traffic, number, spec)
+        await self._spend_settle(number, check, partial(_send_request, traffic, number))
+
+    async def try_failing_writes(self, facts: Facts, workload: WorkloadRunner) -> None:
+        """Let failing writes spend their `settle` now. The workload must have done its final reads."""
+        check = _check_of_writes(facts, workload)
+        if _has_usable_history(check, workload) and not _is_left_to_recovery_key(check, workload):
+            await self._spend_settle(workload, check, partial(_send_writes, facts, workload))
+
+    async def _spend_settle(
+        self, key: TrafficKey, check: TrafficCheck, attempt: Callable[[], Awaitable[Attempt]]
+    ) -> None:
+        """Repeat the attempts of a violated check for its `settle`, and remember it if it stays violated."""
         if check.outcome().state == "violated":
-            check = await self._repeat(check, partial(_send_request, traffic, number))
+            check = await self._repeat(check, attempt)
             if check.outcome().state == "violated":
-                self._late_requests[number] = check
+                self._late[key] = check
+
+    def _outcome_if_late(self, key: TrafficKey, check: TrafficCheck) -> CheckOutcome | None:
+        """Return the outcome of traffic that has spent its `settle` in vain, or None if it gets more time."""
+        late = self._late.get(key)
+        # After a further exit, Docker's wait before the restart may have used up the time.
+        if late is None or late.exit_count != check.exit_count:
+            return None
+        return replace(late, facts=check.facts).outcome()
 
     async def try_requests(
         self, facts: Facts, traffic: BackgroundTrafficRunner, number: int, spec: ScenarioTraffic
     ) -> list[CheckOutcome]:
         """Send the requests of an entry of `traffic` until they work, and return their outcome."""
-        check, late = _check_of_requests(facts, traffic, number, spec), self._late_requests.get(number)
-        # After a further exit, Docker's wait before the restart may have used up the time.
-        if late is not None and late.exit_count == check.exit_count:
-            return [replace(late, facts=facts).outcome()]
+        check = _check_of_requests(facts, traffic, number, spec)
+        if (late := self._outcome_if_late(number, check)) is not None:
+            return [late]
         send = partial(_send_request, traffic, number)
         if check.outcome().state == "unchecked" and await self._start_sender(facts, check.sources[0]):
             check = replace(check, facts=await self.read_facts())
@@ -181,35 +202,16 @@ class RecoveryProber:
 
         Writes must succeed in at least one container, and reads in each container in which they have worked.
         """
-        spec, recording = workload.spec, workload.recording_so_far
-        running = _running(facts, spec.source_containers)
-
-        def as_attempt(write: OperationResult) -> Attempt:
-            # A lock that somebody holds refuses all others, and works nevertheless.
-            is_refused = write.outcome == "failed" and not recording.model.read
-            return Attempt(write.began, write.ended, write.outcome == "ok" or is_refused, write.said)
-
-        async def write() -> Attempt:
-            results = await asyncio.gather(*map(workload.try_write, running))
-            return max(map(as_attempt, results), key=lambda attempt: attempt.ok)
-
-        writes = TrafficCheck(
-            facts=facts,
-            spec=spec,
-            name=recording.name,
-            operation="writes",
-            sources=spec.source_containers,
-            attempts=[
-                as_attempt(operation) for operation in recording.operations if operation.kind == "write"
-            ],
-            round_size=2 * spec.client_count,
-        )
-        if recording.stopped or not any(attempt.ok for attempt in writes.attempts):
+        writes = _check_of_writes(facts, workload)
+        if not _has_usable_history(writes, workload):
             return []  # then the check of its history is unchecked, and says why
-        # The key `recovery` has its own finding, but it cannot see writes that resume and then break again.
-        is_left_to_key = spec.recovery is not None and (writes.attempts[-1].ok or recording.recovery.findings)
-        outcomes = [] if is_left_to_key else [(await self._repeat(writes, write)).outcome()]
-        return [*outcomes, *(reads.outcome() for reads in checks_of_reads(writes, recording.operations))]
+        reads = [check.outcome() for check in checks_of_reads(writes, workload.recording_so_far.operations)]
+        if _is_left_to_recovery_key(writes, workload):
+            return reads
+        if (late := self._outcome_if_late(workload, writes)) is not None:
+            return [late, *reads]
+        writes = await self._repeat(writes, partial(_send_writes, facts, workload))
+        return [writes.outcome(), *reads]
 
     async def _repeat(self, check: TrafficCheck, attempt: Callable[[], Awaitable[Attempt]]) -> TrafficCheck:
         """Make attempts until a check holds or is waived, or until an attempt fails after `settle`."""
@@ -266,3 +268,42 @@ async def _send_request(traffic: BackgroundTrafficRunner, number: int) -> Attemp
 
 def _attempt_of_request(sample: Sample) -> Attempt:
     return Attempt(sample.at, sample.ended, sample.ok, sample.said, sample.status, sample.is_unknown)
+
+
+def _check_of_writes(facts: Facts, workload: WorkloadRunner) -> TrafficCheck:
+    spec, recording = workload.spec, workload.recording_so_far
+    writes = (operation for operation in recording.operations if operation.kind == "write")
+    return TrafficCheck(
+        facts=facts,
+        spec=spec,
+        name=recording.name,
+        operation="writes",
+        sources=spec.source_containers,
+        attempts=[_attempt_of_write(write, workload) for write in writes],
+        round_size=2 * spec.client_count,
+    )
+
+
+def _has_usable_history(writes: TrafficCheck, workload: WorkloadRunner) -> bool:
+    """Return whether a workload has run to its end, and has had a successful write."""
+    return not workload.recording_so_far.stopped and any(attempt.ok for attempt in writes.attempts)
+
+
+def _is_left_to_recovery_key(writes: TrafficCheck, workload: WorkloadRunner) -> bool:
+    """Return whether the key `recovery` decides. It cannot see writes that resume and then break again."""
+    if workload.spec.recovery is None:
+        return False
+    return writes.attempts[-1].ok or bool(workload.recording_so_far.recovery.findings)
+
+
+async def _send_writes(facts: Facts, workload: WorkloadRunner) -> Attempt:
+    """Attempt a write in each running container, and return a successful attempt if there is any."""
+    running = _running(facts, workload.spec.source_containers)
+    writes = await asyncio.gather(*map(workload.try_write, running))
+    return max((_attempt_of_write(write, workload) for write in writes), key=lambda attempt: attempt.ok)
+
+
+def _attempt_of_write(write: OperationResult, workload: WorkloadRunner) -> Attempt:
+    # A lock that somebody holds refuses all others, and works nevertheless.
+    is_refused = write.outcome == "failed" and not workload.recording_so_far.model.read
+    return Attempt(write.began, write.ended, write.outcome == "ok" or is_refused, write.said)

@@ -78,6 +78,12 @@ def sender(clock, marks, **fields):
     return send
 
 
+class Workload(SimpleNamespace):
+    """Can be a key of a dict, as a real workload can."""
+
+    __hash__ = object.__hash__
+
+
 def workload(clock, operations, leader="", *, is_lock=False, is_stopped=False, **keys):
     """Return a workload in web and db, in which only the ``leader`` accepts extra writes."""
 
@@ -89,7 +95,7 @@ def workload(clock, operations, leader="", *, is_lock=False, is_stopped=False, *
         name="set", operations=operations, stopped=is_stopped, model=SimpleNamespace(read=not is_lock)
     )
     spec = model.ScenarioTraffic(source=("web", "db"), model="set", clients=1, settle=3, **keys)
-    return SimpleNamespace(
+    return Workload(
         spec=spec, recording_so_far=recording, try_write=try_write, stop_and_do_final_reads=returns()
     )
 
