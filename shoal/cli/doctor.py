@@ -42,9 +42,10 @@ from shoal.node.edge.oci.probe import (
     check_real_container_support,
     probe_limitable_resources,
 )
-from shoal.node.errors import NodeError, Unavailable
+from shoal.node.errors import NodeError
 from shoal.node.runtime import catalogue
 from shoal.node.runtime.runtime import Limit
+from shoal.scenario.files.node_settings import has_internet
 from shoal.simulator.kernel.fork_server import ForkServer
 
 DOCKER_MIN = 20, 10
@@ -266,13 +267,15 @@ def _check_guest_kernel() -> DoctorCheckResult:
             f'"{suggested_command("play")}" or "{suggested_command("lab start --live", DEFAULT_CLUSTER)}"'
         )
         return DoctorCheckResult("warning", f"{reason}: run real programs in real time, with {commands}")
-    if (kernel := kernel_cache_entry(KernelSource.from_environment())).executable_path.exists():
+    source = KernelSource.from_environment()
+    if (kernel := kernel_cache_entry(source)).executable_path.exists():
         if reason := why_no_fast_mode(kernel):
             return DoctorCheckResult("warning", f"it runs in its safe mode, which is slower: {reason}")
         return DoctorCheckResult("ok", f"Linux {kernel.version} plays real programs from a seed")
     try:
         check_kernel_can_be_built()
-    except Unavailable as error:
+        source.check_is_available(downloads=has_internet())
+    except NodeError as error:
         return DoctorCheckResult("warning", f"real programs cannot run on virtual time: {error}")
     return DoctorCheckResult(
         "ok", "it is built when real programs first need it, in 15 to 20 CPU minutes on a slow machine"

@@ -63,20 +63,27 @@ class KernelSource:
             self.given, self.given
         )
 
-    def unpack(self, work: Path, progress: Progress, *, downloads: bool) -> Path:
-        """Copy or extract the source into ``work``, and return its root folder. Raises NodeError, OSError."""
+    def check_is_available(self, *, downloads: bool) -> None:
+        """Raise NodeError if the source is neither on this machine nor an allowed download."""
         if self.given == DISTRIBUTION:
-            origin = _find_or_download_distro_source(work, downloads=downloads)
-        elif self.given:
-            origin = Path(self.given)
-        elif downloads:
-            origin = _download_pinned_release(work, progress)
-        else:
+            if _find_installed_distro_source() is None:
+                _choose_distro_package(downloads=downloads)
+        elif self.given and not Path(self.given).exists():
+            raise InvalidParameter(f"{self.given} does not exist: {OTHERS}")
+        elif not (self.given or downloads):
             raise Unavailable(
                 f"the kernel's source is a download, which SHOAL_NODE_INTERNET forbids: {OTHERS}"
             )
-        if not origin.exists():
-            raise InvalidParameter(f"{origin} does not exist: {OTHERS}")
+
+    def unpack(self, work: Path, progress: Progress, *, downloads: bool) -> Path:
+        """Copy or extract the source into ``work``, and return its root folder. Raises NodeError, OSError."""
+        self.check_is_available(downloads=downloads)
+        if self.given == DISTRIBUTION:
+            origin = _find_installed_distro_source() or _download_distro_source(work)
+        elif self.given:
+            origin = Path(self.given)
+        else:
+            origin = _download_pinned_release(work, progress)
         progress.status("Unpacking the source")
         tree = work / "tree"
         if origin.is_dir():
@@ -124,23 +131,31 @@ def _download(address: str, file: Path, progress: Progress) -> str:
     return digest.hexdigest()
 
 
-def _find_or_download_distro_source(work: Path, *, downloads: bool) -> Path:
-    """Return the distribution's newest installed kernel source, or download it with apt, without root."""
+def _version_numbers(name: object) -> tuple[int, ...]:
+    return tuple(map(int, re.findall(r"\d+", str(name))))
 
-    def version_numbers(name: object) -> tuple[int, ...]:
-        return tuple(map(int, re.findall(r"\d+", str(name))))
 
-    installed = max(Path("/usr/src").glob("linux-source-*.tar.*"), key=version_numbers, default=None)
-    if installed is not None and version_numbers(installed) >= OLDEST:
-        return installed
+def _find_installed_distro_source() -> Path | None:
+    """Return the distribution's newest installed kernel source, or None if it is too old or there is none."""
+    installed = max(Path("/usr/src").glob("linux-source-*.tar.*"), key=_version_numbers, default=None)
+    return installed if installed is not None and _version_numbers(installed) >= OLDEST else None
+
+
+def _choose_distro_package(*, downloads: bool) -> str:
+    """Return the name of the distribution's newest package of kernel source. Raises Unavailable."""
     if is_in_image():  # it has no package lists
         raise Unavailable(f"the kernel's source is not installed: {install_command('linux-source')}")
     names = output_of("apt-cache", "pkgnames", "linux-source-").split() if shutil.which("apt-cache") else []
-    if version_numbers(newest := max(names, key=version_numbers, default="")) < OLDEST:
+    if _version_numbers(newest := max(names, key=_version_numbers, default="")) < OLDEST:
         raise Unavailable(f"your distribution has no linux-source of 6.12 or newer: unset {VARIABLE}")
     if not downloads:
         raise Unavailable(f"SHOAL_NODE_INTERNET forbids downloads: {install_command(newest)}")
-    output_of("apt-get", "download", newest, folder=work, timeout_s=APT_S)
+    return newest
+
+
+def _download_distro_source(work: Path) -> Path:
+    """Download the distribution's newest kernel source with apt, without root."""
+    output_of("apt-get", "download", _choose_distro_package(downloads=True), folder=work, timeout_s=APT_S)
     return next(work.glob("*.deb"))
 
 

@@ -12,6 +12,7 @@ import pytest
 
 from shoal.advice.packages import LinuxDistribution, install_command
 from shoal.cli import doctor
+from shoal.guest.kernel import build
 from tests.support.session import need_command
 from tests.support.stand_ins import stand_in
 
@@ -127,3 +128,25 @@ def test_it_finds_that_a_machine_permits_no_jails(namespaces):
     assert done.stdout.startswith("missing "), done
     assert "only with --trust" in done.stdout
     assert done.stderr == ""
+
+
+@pytest.mark.parametrize(
+    ("internet", "source", "level", "words"),
+    [
+        ("true", "", "ok", "it is built when real programs first need it"),
+        ("false", "", "warning", "which SHOAL_NODE_INTERNET forbids: set SHOAL_KERNEL_SOURCE"),
+        ("false", ".", "ok", "it is built when real programs first need it"),
+        ("true", "linux.tar.xz", "warning", "linux.tar.xz does not exist"),
+    ],
+)
+def test_a_guest_kernel_is_promised_only_if_its_source_can_be_had(
+    machine, monkeypatch, internet, source, level, words
+):
+    monkeypatch.chdir(machine)
+    monkeypatch.setenv("SHOAL_NODE_INTERNET", internet)
+    monkeypatch.setenv("SHOAL_KERNEL_SOURCE", source)
+    monkeypatch.setattr(build, "CACHE", machine / "cache")
+    monkeypatch.setattr(doctor, "why_no_guest_kernel", lambda: "")
+    monkeypatch.setattr(doctor, "check_kernel_can_be_built", lambda: None)
+    result = doctor.CHECKS["guest kernel"]()
+    assert (result.level, words in result.text) == (level, True), result.text
