@@ -9,6 +9,7 @@ const crypto = require('crypto')
 const { builtinModules, syncBuiltinESMExports } = require('module')
 const { performance } = require('perf_hooks')
 const { PassThrough } = require('stream')
+const zlib = require('zlib')
 
 const [CHANNEL, BEGIN, EPOCH, SEED, PID] = process.env.SHOAL_START.split(' ').map(Number)
 delete process.env.SHOAL_START
@@ -164,12 +165,15 @@ fs.rename = (from, to, done) => { fs.promises.rename(from, to).then(() => proces
 // --- work that process.getActiveResourcesInfo does not list ---------------------------------------
 
 let unlistedJobs = 0
-const countCallback = original => function (...given) {
-  const done = given[given.length - 1]
-  if (typeof done !== 'function') return original.apply(this, given)
-  original.call(this, ...given.slice(0, -1), (...results) => { unlistedJobs--; done(...results) })
-  unlistedJobs++ // only now, because wrong arguments throw
-}
+// A proxy keeps the properties of the function, from which util.promisify learns the names of its results.
+const countCallback = original => new Proxy(original, {
+  apply (_, self, given) {
+    const done = given[given.length - 1]
+    if (typeof done !== 'function') return original.apply(self, given)
+    original.call(self, ...given.slice(0, -1), (...results) => { unlistedJobs--; done(...results) })
+    unlistedJobs++ // only now, because wrong arguments throw
+  }
+})
 const countPromise = original => async function (...given) {
   // A stream of data can wait for a timer, and virtual time must go on for that.
   const count = given[1] && given[1][Symbol.asyncIterator] ? 0 : 1
@@ -185,7 +189,18 @@ for (const name of ['readFile', 'writeFile', 'appendFile']) {
   fs[name] = countCallback(fs[name])
   fs.promises[name] = countPromise(fs.promises[name])
 }
-for (const name of ['pbkdf2', 'scrypt']) crypto[name] = countCallback(crypto[name])
+// Older versions lack some of these functions.
+const countEach = (owner, names, count) => {
+  for (const name of names.split(' ')) if (owner[name]) owner[name] = count(owner[name])
+}
+countEach(crypto, 'pbkdf2 scrypt argon2 hkdf sign verify generateKey generateKeyPair generatePrime checkPrime', countCallback)
+if (crypto.webcrypto) {
+  const names = 'digest sign verify encrypt decrypt generateKey deriveKey deriveBits importKey exportKey wrapKey unwrapKey'
+  countEach(crypto.webcrypto.subtle, names, countPromise)
+}
+// The streams of zlib are not counted: their reader can wait for a timer.
+countEach(zlib, 'gzip gunzip unzip deflate inflate deflateRaw inflateRaw', countCallback)
+countEach(zlib, 'brotliCompress brotliDecompress zstdCompress zstdDecompress', countCallback)
 syncBuiltinESMExports()
 
 // --- turns --------------------------------------------------------------------------------------

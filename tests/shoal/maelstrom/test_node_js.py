@@ -57,6 +57,10 @@ def test_virtual_time_waits_for_immediates_and_files(node_js, tmp_path):
           await handle.writeFile('c')
           await handle.close()
           await new Promise(resolve => require('crypto').pbkdf2('a', 'b', 9999, 8, 'sha1', resolve))
+          const [crypto, large] = [require('crypto'), Buffer.alloc(1e6)]
+          await new Promise(resolve => require('zlib').gzip(large, resolve))
+          await require('util').promisify(crypto.generateKeyPair)('ed25519').then(keys => keys.publicKey.type)
+          if (crypto.webcrypto) await crypto.webcrypto.subtle.digest('SHA-256', large)
           const isAtOnce = performance.now() - begun < 0.01
           answer(message, { type: 'echo_ok', echo: isAtOnce ? message.body.echo : 'time has passed' })
         })
