@@ -268,7 +268,7 @@ class SimulatedTestbed(WorldListener):
         self._attach_observer(node, agent)
 
     def on_program_aborted(self, container: str, reason: str) -> None:
-        self._transcript.record_program_abort(container, reason)
+        self._transcript.record_program_abort(container, reason, self._world.clock.now())
 
     def _attach_observer(self, node: str, agent: Agent) -> None:
         if (observer := self._observer) is None:

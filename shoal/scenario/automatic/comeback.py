@@ -71,7 +71,7 @@ class ComebackCheck:
         """Return the outcome, or Pending if more time can change it."""
         program, state = self.program, self.state
         if program.aborted:
-            return self._claim.unchecked(crashes.describe_abort(program))
+            return self._claim.unchecked(crashes.describe_abort(program.name, program.aborted))
         if not program.exits and not program.was_healthy and state.status:
             return self._claim.held("it ran all the time")
         if program.is_listed_in(self.facts.scenario.may_stay_down):

@@ -37,7 +37,7 @@ def check_no_crash(facts: Facts, program: Program) -> CheckOutcome:
     errors = [end for end in program.exits if is_error_exit(facts, program, end)]
     at_start = set(exits_while_starting(facts, program))
     outcomes = [_judge_exit(facts, program, [end], is_starting=end in at_start) for end in errors]
-    limits = [describe_abort(program)] if program.aborted else []
+    limits = [describe_abort(program.name, program.aborted)] if program.aborted else []
     if len(program.exits) >= EXITS_MAX:
         limits.append(
             f"{program.name} has exited {EXITS_MAX:,} times, which is the limit: make the run shorter"
@@ -190,9 +190,9 @@ def describe_unclear_end(program: Program, end: ProgramExit) -> str:
     )
 
 
-def describe_abort(program: Program) -> str:
+def describe_abort(name: str, reason: str) -> str:
     """Say why a program that the simulator has aborted leaves the run undecided."""
-    return f"the simulation could not run the program of {program.name} to its end: {program.aborted}"
+    return f"the simulation could not run the program of {name} to its end: {reason}"
 
 
 def _is_standalone_job(facts: Facts, program: Program) -> bool:

@@ -98,6 +98,8 @@ class FailureCauseClassifier:
         """The hosts that have lost their lease without a fault. Then the run cannot pass."""
         self.ineffective_changes: dict[str, None] = {}
         """The changes to a host's network that Shoal has not applied. With one, the run cannot pass."""
+        self.engine_limits: dict[str, float] = {}
+        """What the engine could not run or record, with the time from which that may explain findings."""
         self.describe_lateness: Callable[[], str] = str
         """Says how late Shoal has delivered delayed packets; "" if it was on time."""
         self._named = named_invariants
@@ -208,7 +210,9 @@ class FailureCauseClassifier:
                 return discount(finding, f"{trouble}: {trouble.remedy}")
         if _MEASURES_SPEED.fullmatch(finding.cause) and (lateness := self.describe_lateness()):
             return discount(finding, lateness)
-        if finding.kind != "crash" and (reasons := self._of_testbed() or self.ineffective_changes):
+        limits = [limit for limit, since in self.engine_limits.items() if since <= finding.at]
+        reasons = self._of_testbed() or self.ineffective_changes or limits
+        if finding.kind != "crash" and reasons:
             return discount(finding, next(iter(reasons)))
         if self._is_bug_of_shoal(finding):
             cause = "the trouble is Shoal's, not your system's; please report it"

@@ -64,6 +64,8 @@ class MainProcessSummary(NamedTuple):
     node: str = ""
     container_id: str = ""
     assertion_file: str = ""
+    aborted_at: float = 0.0
+    """When it was aborted, in seconds since the start."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,6 +121,7 @@ class _ContainerLog:
     error: str = ""
     failure: str = ""
     aborted: str = ""
+    aborted_at: float = 0.0
     longest_s: float = 0.0
     """The duration of its longest run that exited with an error."""
     was_healthy: bool = False
@@ -177,10 +180,10 @@ class ContainerOutputCollector:
             if (log := self._logs.get(identity)) is not None:
                 log.gap, log.has_run = log.gap or reason, True
 
-    def record_program_abort(self, container: str, reason: str) -> None:
-        """Record that the simulator had to abort a container's program, and why. ``container`` is an id."""
-        if (log := self._logs.get(container)) is not None:
-            log.aborted = log.aborted or reason.partition("\n")[0]
+    def record_program_abort(self, container: str, reason: str, at: float) -> None:
+        """Record when and why the simulator had to abort a container's program. ``container`` is an id."""
+        if (log := self._logs.get(container)) is not None and not log.aborted:
+            log.aborted, log.aborted_at = reason.partition("\n")[0], at
 
     def on_node_down(self, node: str, at: float) -> None:
         """Record all running programs of a node as killed, because the node went down."""
@@ -237,6 +240,7 @@ class ContainerOutputCollector:
             service=log.named.service,
             failed_start=self._describe_failed_start(log, now),
             aborted=log.aborted,
+            aborted_at=log.aborted_at - start if log.aborted else 0.0,
             is_running=is_running,
             error="" if is_running else log.error,
             exits=tuple(end._replace(started=end.started - start, at=end.at - start) for end in log.exits),

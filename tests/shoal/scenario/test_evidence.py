@@ -272,6 +272,25 @@ def test_a_program_that_the_simulation_has_lost_is_no_pass(code, reason, command
     assert f"the simulation could not run the program of app to its end: {reason}" in str(verdict)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("demand", "word"),
+    [
+        ("judge: [{printed: done, at_least: 1}]", "undecided"),
+        ("timeline: [{at: 4s, do: exec, container: app, command: ['true']}]", "undecided"),
+        ("judge: [{printed: early, at_most: 0}]", "failed"),
+    ],
+    ids=["later rule", "later step", "earlier rule"],
+)
+def test_a_program_that_the_simulation_has_lost_excuses_only_later_failures(demand, word, jails):
+    code = "print('early', flush=True); time.sleep(2); ctypes.CDLL(None)._exit(1); print('done')"
+    source = json.dumps(f"import ctypes, time; {code}")
+    text = f"containers: {{app: {{on: node-1, image: python, command: [python, -c, {source}]}}}}\nlasts: 5s\n"
+    verdict = played(text + demand).verdict
+    assert verdict.word == word
+    assert "the simulation could not run the program of app to its end" in " ".join(verdict.undecided)
+
+
 def python(source):
     return (
         f"containers: {{app: {{on: node-1, image: python, command: [python, -c, {json.dumps(source)}]}}}}\n"

@@ -67,7 +67,10 @@ def observer(marks="", spec=FETCH, steps=(), faults=(), troubles=(), **script):
         watches=watch,
         faults=SimpleNamespace(active_faults=list, faults=dict(enumerate(faults))),
         parties=SimpleNamespace(
-            tests_programs=True, troubles=troubles, attribute_outcomes=lambda found, **_: list(found)
+            tests_programs=True,
+            troubles=troubles,
+            engine_limits={},
+            attribute_outcomes=lambda found, **_: list(found),
         ),
         say=[].append,
         steps=lambda: steps,
@@ -240,7 +243,7 @@ def test_gaps_in_the_record_are_no_pass():
     gaps = ContainerLogGap("", "too many"), ContainerLogGap("web", "too long")
     found = subject.outcomes(output(gaps=gaps, contacts_gap="full"))
     assert [one.detail for one in found if one.state == "unchecked"] == [str(gaps[0])]
-    assert list(limitations) == ["full"]
+    assert list(limitations) == list(subject.parties.engine_limits) == ["full"]
 
 
 @pytest.mark.parametrize(
