@@ -19,6 +19,8 @@ from .edge.sockets.address_discovery import resolve_auto_settings
 
 USAGE = 2
 """The exit code for an invalid setting."""
+SETTINGS_WITHOUT_FLAG = ("static_peers", "neighbors")
+"""Their values are nested maps, which a flag cannot express."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -45,7 +47,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _build_parser(meanings: Mapping[str, str]) -> argparse.ArgumentParser:
-    parser = argparse.ArgumentParser(prog="python -m shoal.node", description="One emulated Docker host.")
+    only_in_file = " ".join(f"{setting}: {meanings.get(setting, '')}" for setting in SETTINGS_WITHOUT_FLAG)
+    parser = argparse.ArgumentParser(
+        prog="python -m shoal.node",
+        description="One emulated Docker host.",
+        epilog=f"Write these settings into the file of --config. {only_in_file}",
+    )
     parser.add_argument("--config", type=Path, help="a JSON file with settings")
     for setting in NodeConfig.__struct_fields__:
         if setting == "store":
@@ -61,7 +68,7 @@ def _build_parser(meanings: Mapping[str, str]) -> argparse.ArgumentParser:
             )
         elif setting == "default_addr_pool":
             parser.add_argument("--default-addr-pool", action="append", metavar="CIDR", help="of overlays")
-        elif setting not in ("static_peers", "neighbors"):  # too complex for a flag: use the file
+        elif setting not in SETTINGS_WITHOUT_FLAG:
             meaning = meanings.get(setting, "").replace("%", "%%")
             parser.add_argument(f"--{setting.replace('_', '-')}", metavar="VALUE", help=meaning)
     for alias in ALIASES:

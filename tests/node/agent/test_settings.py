@@ -40,6 +40,8 @@ def test_help_says_what_every_setting_means(capsys: pytest.CaptureFixture[str]) 
     text = " ".join(capsys.readouterr().out.split())
     assert "--lease-s VALUE How long a silent host counts as alive." in text
     assert set(NodeConfig.__struct_fields__) == set(_help_texts())
+    assert "static_peers: Further tunnel endpoints" in text
+    assert "neighbors: Hosts on the same LAN" in text
 
 
 def test_the_same_settings_by_file_environment_and_flag(tmp_path: Path) -> None:
