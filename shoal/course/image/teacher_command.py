@@ -41,6 +41,8 @@ SHELL_START_TEXT = f"""command_not_found_handle() {{
 JUNIT_BYTES_MAX = 16 << 20
 """The files are parsed in the guest's memory. Larger ones leave their tests undecided."""
 OUTPUT_LINES = 12
+EXIT_LAG_S = 0.5
+"""A dying server's connections break, and so fail a test, some time before its host records the exit."""
 
 
 class _Report(msgspec.Struct):
@@ -74,6 +76,8 @@ class TestCommand:
         loop.remove_reader(pipe)
         self._read_reports(pipe)
         problem = self._read_junit_files() if self._tests.junit else ""
+        if ended.code != 0:
+            await asyncio.sleep(EXIT_LAG_S)
         deaths = find_deaths(await guest.testbed.read_container_output(others=True))
         errors = [death for death in deaths if death.exit.is_error]
         if errors:
@@ -220,5 +224,5 @@ def _deaths_around(case: TestCase, deaths: list[Death]) -> list[Death]:
     """Return the deaths during a test, or else the errors before it. Errors hide ordinary exits."""
     ended = math.inf if case.ended is None else case.ended
     during = [death for death in deaths if case.began <= death.exit.at <= ended]
-    errors = [death for death in deaths if death.exit.is_error and death.exit.at <= ended]
-    return [death for death in during if death.exit.is_error] or during or errors
+    errors = [death for death in deaths if death.exit.is_error and death.exit.at <= ended + EXIT_LAG_S]
+    return [death for death in errors if death.exit.at >= case.began] or during or errors

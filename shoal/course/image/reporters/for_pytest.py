@@ -43,6 +43,7 @@ def pytest_runtest_logreport(report: Any) -> None:
         reporter.report("end", name)
 
 
-def pytest_exception_interact(node: Any, call: Any) -> None:
+def pytest_exception_interact(node: Any, call: Any, report: Any) -> None:
     if call.when != "collect":
-        reporter.report("fail", _name_of(node.nodeid), reporter.describe_error(call.excinfo.value))
+        message = reporter.describe_error(call.excinfo.value, report.capstderr)
+        reporter.report("fail", _name_of(node.nodeid), message)

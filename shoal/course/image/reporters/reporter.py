@@ -42,15 +42,18 @@ def report(event: str, test: str = "", message: str = "") -> None:
         os.close(pipe)
 
 
-def describe_error(error: BaseException) -> str:
-    """Return an exception's text, after the last line of the tests that has led to it."""
+def describe_error(error: BaseException, captured_stderr: str = "") -> str:
+    """Return an exception's text, after the last line of the tests that has led to it.
+
+    ``captured_stderr`` is what the test runner has caught, including that of commands that the test ran.
+    """
     frames = [
         frame
         for frame in traceback.extract_tb(error.__traceback__)
         if _is_in_folder(frame.filename) and not frame.filename.startswith("<")
     ]
     text = f"{type(error).__name__}: {error}"
-    if isinstance(error, subprocess.CalledProcessError) and (stderr := error.stderr):
+    if isinstance(error, subprocess.CalledProcessError) and (stderr := error.stderr or captured_stderr):
         # Its text has only the exit code, which does not say why a docker command has failed.
         decoded = stderr.decode(errors="replace") if isinstance(stderr, bytes) else stderr
         text += f"\n{decoded.strip()[-STDERR_LENGTH_MAX:]}"

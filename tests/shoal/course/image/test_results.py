@@ -14,10 +14,14 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from shoal.course.checks.dead_containers import find_deaths
 from shoal.course.guest.packages import write_reporters
 from shoal.course.image import results
 from shoal.course.image.folder_files import files_that_take_over
 from shoal.course.image.reporters.reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE, describe_error
+from shoal.course.image.teacher_command import _deaths_around
+from shoal.node.model.output_events import Ended, Named, Started
+from shoal.scenario.worlds.transcript import ContainerOutputCollector
 
 pytestmark = pytest.mark.slow
 TESTS = """
@@ -186,3 +190,23 @@ def test_the_error_of_a_failed_command_has_its_stderr() -> None:
             ["sh", "-c", "echo Invalid name | tr a-z A-Z >&2; exit 125"], capture_output=True, check=True
         )
     assert describe_error(caught.value).endswith("exit status 125.\nINVALID NAME")
+
+
+def test_a_failed_command_has_the_stderr_that_pytest_has_captured(tmp_path: Path) -> None:
+    tests = """
+import subprocess, pytest
+@pytest.fixture
+def server(): subprocess.run(["sh", "-c", "echo Invalid name | tr a-z A-Z >&2; exit 125"], check=True)
+def test_put(server): pass
+"""
+    cases, _ = run(tmp_path, RUNNERS["pytest"], tests, {})
+    assert "exit status 125.\nINVALID NAME" in result_of("test_put", cases)[1]
+
+
+@pytest.mark.parametrize(("exited_at", "is_shown"), [(1.5, True), (2.05, True), (4, False)])
+def test_a_failed_test_shows_the_server_that_has_died_during_its_request(exited_at, is_shown) -> None:
+    collector = ContainerOutputCollector(1.0)
+    for event in (Named("web", "web"), Started("web", 0), Ended("web", exited_at, 7, is_stopped=False)):
+        collector.record_event("node-1", event)
+    case = results.TestCase("test_put", "failed", began=1, ended=2)
+    assert bool(_deaths_around(case, find_deaths(collector.read(0, 9)))) == is_shown
