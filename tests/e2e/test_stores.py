@@ -155,7 +155,7 @@ def test_a_set_reaches_every_shard(shoal):
     }
     result = result_of(shoal("play", "s.yaml", "--json", services=dict.fromkeys(members, server), **scenario))
     assert result["verdict"] == "passed", result["failures"]
-    assert "c1, c2 and c3 held its data, in 3 shards" in result["workloads"][0]["notes"]
+    assert "data were seen in c1, c2 and c3, in 3 shards" in result["workloads"][0]["notes"]
 
 
 @pytest.mark.long

@@ -197,5 +197,5 @@ class EarlyEnd:
 
     def _record_end(self) -> None:
         log = self._run.log
-        log.log_progress("the failure is certain, so no further fault begins")
+        log.log_progress("the run seems to have failed, so no further fault begins")
         log.add_outcome(RUN_IS_COMPLETE.unchecked(f"the faults ended early, at {self._testbed.now():.1f} s"))

@@ -68,7 +68,7 @@ class StoreResult(msgspec.Struct, frozen=True, kw_only=True):
         shards = f", in {self.shards} shards" if self.shards > 1 else ""
         others = [name for name in self.members if name not in self.holders]
         rest = f"; no data were seen in {join_names(others)}" if others else ""
-        yield f"{join_names(self.holders)} held its data{shards}{rest}"
+        yield f"data were seen in {join_names(self.holders)}{shards}{rest}"
 
     def describe_unkept_data(self) -> Iterator[str]:
         """Yield a sentence for each folder with data that a new container would not have."""
