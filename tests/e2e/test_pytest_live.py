@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.alone]  # a busy machine makes the failed seed undecided
 
 pytest_plugins = ["pytester"]
 

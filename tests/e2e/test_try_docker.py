@@ -170,6 +170,7 @@ def test_a_project_that_only_the_script_knows_is_found(project, default):
 
 
 @pytest.mark.long
+@pytest.mark.alone
 @pytest.mark.parametrize("up", ["up --exit-code-from runner", "up -d; exit $(docker wait notes-runner-1)"])
 def test_a_service_that_runs_the_tests_runs_each_time_and_gives_its_exit_code(project, up):
     (project.folder / "compose.override.yaml").write_text(RUNNER.replace("TEST", "test"))
@@ -182,6 +183,7 @@ def test_a_service_that_runs_the_tests_runs_each_time_and_gives_its_exit_code(pr
 
 
 @pytest.mark.long
+@pytest.mark.alone
 @pytest.mark.parametrize(("bug", "expected"), [("", []), ("hides-errors", [("false-success", "web")])])
 def test_tests_that_pass_only_once_get_fresh_data(project, bug, expected):
     (project.folder / ".env").write_text(f"PORT={project.port}\nBUG={bug}\n")

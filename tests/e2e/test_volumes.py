@@ -100,11 +100,11 @@ def test_a_mount_that_hides_the_python_of_the_image_is_named(real: Docker, tmp_p
 def test_nobody_copies_into_what_a_container_may_only_read(real: Docker, tmp_path: Path) -> None:
     (tmp_path / "new").write_text("x")
     (tmp_path / "mine").mkdir()
-    mounts = ("-v", f"{tmp_path}/mine:/srv:ro", "-v", f"{tmp_path}/later:/new")
+    mounts = ("-v", f"{tmp_path}/mine:/mine:ro", "-v", f"{tmp_path}/later:/new")
     real("node-1", "create", "--name", "e2e-reader", *mounts, "python", "true")
     assert real("node-1", "cp", str(tmp_path / "new"), "e2e-reader:/new/").code == 0
     assert (tmp_path / "later/new").read_text() == "x"
-    for place in ("/srv", sys.prefix):
+    for place in ("/mine", sys.prefix):
         refused = real("node-1", "cp", str(tmp_path / "new"), f"e2e-reader:{place}/")
         assert "read-only" in refused.err.lower()
         assert not (tmp_path / "mine/new").exists()
