@@ -204,8 +204,16 @@ def seal_memfd(memfd: int) -> None:
 
 
 def pidfd_open(process: int) -> int:
-    """Return a pidfd for a process. It becomes readable when the process exits (pidfd_open(2))."""
-    return _check_syscall_result(_libc.syscall(_PIDFD_OPEN, process, 0))
+    """Return a pidfd for a process. It becomes readable when the process exits (pidfd_open(2)).
+
+    Raises ProcessLookupError if no process has this PID, also if a thread has taken the number over.
+    """
+    try:
+        return _check_syscall_result(_libc.syscall(_PIDFD_OPEN, process, 0))
+    except OSError as error:
+        if error.errno in (errno.ENOENT, errno.EINVAL):  # for a thread; older kernels answer EINVAL
+            raise ProcessLookupError(errno.ESRCH, os.strerror(errno.ESRCH)) from None
+        raise
 
 
 def pidfd_send_signal(pidfd: int, signal: int) -> None:

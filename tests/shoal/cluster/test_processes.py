@@ -7,6 +7,7 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 from pathlib import Path
 
 from shoal.cluster.processes import (
@@ -63,3 +64,14 @@ def test_nobody_is_no_process() -> None:
     assert identify_process(2**22 + 1) is None
     assert not is_process_alive(None)
     assert not send_signal(None, signal.SIGTERM)
+
+
+def test_a_process_has_ended_if_a_thread_now_has_its_pid() -> None:
+    is_over = threading.Event()
+    thread = threading.Thread(target=is_over.wait)
+    thread.start()
+    try:
+        assert wait_for_exit([ProcessIdentity(thread.native_id, 0)], 0) == []
+    finally:
+        is_over.set()
+        thread.join()
