@@ -107,10 +107,10 @@ def has_few_rights(project: Project) -> str:
 
 
 def lacks_nothing(project: Project) -> str:
-    """The doctor misses only what needs systemd, FUSE or another language. Containers have several users."""
+    """The doctor misses only systemd, FUSE, other languages and the internet. Containers have users."""
     said = inside(project, "shoal doctor")
     troubles = [line for line in said.splitlines() if re.search(r"\b(warning|missing)\b", line)]
-    known = re.compile(r"limits|fuse|(Go|Java|Rust) source needs")
+    known = re.compile(r"limits|fuse|(Go|Java|Rust) source needs|SHOAL_NODE_INTERNET forbids")
     project.expect(all(map(known.search, troubles)), "the doctor is content", said)
     shows(project, inside(project, "docker run --rm --user 999 alpine:built-in id -u"), r"\A999\n\Z")
     version = re.findall(r"etcd Version: (\d+)\.(\d+)\.(\d+)", inside(project, "etcd --version"))[0]
