@@ -85,7 +85,18 @@ def finds_three_bugs(console: Console) -> str:
     return "pytest finds the bugs of the election, the queue and the shop"
 
 
+def _copy_guest_kernel(console: Console) -> None:
+    """Give the console this machine's guest kernel, because it has no internet to get the source from."""
+    kernel = find_or_build_kernel(Progress(), downloads=True).folder
+    console.run("mkdir -p ~/.cache/shoal/guest")
+    console.outside.run(
+        f"tar -cC {kernel.parent} {kernel.name} | "
+        "docker compose exec -T shoal tar -xC /var/lib/shoal/.cache/shoal/guest"
+    )
+
+
 def plays_the_examples(console: Console) -> str:
+    _copy_guest_kernel(console)
     commands = [f"shoal sim examples/{file.name}" for file in sorted(EXAMPLES.glob("*.yaml"))]
     for file in sorted(EXAMPLES.glob("*/*.yaml")):
         commands += PRINTED.findall(file.read_text())
@@ -129,12 +140,9 @@ def tries_and_plays(console: Console) -> str:
 
 
 def replays_a_saved_image(console: Console) -> str:
-    """The kernel comes from this machine's cache, and Debian's etcd stands in for the official image."""
-    kernel = find_or_build_kernel(Progress(), downloads=True).folder
-    console.run("shoal up -d; mkdir -p ~/.cache/shoal/guest")
+    """Debian's etcd stands in for the official image."""
+    console.run("shoal up -d")
     console.outside.run(
-        f"tar -cC {kernel.parent} {kernel.name} | "
-        "docker compose exec -T shoal tar -xC /var/lib/shoal/.cache/shoal/guest\n"
         f"docker tag {SERVICES} {ETCD_IMAGE}\n"
         + block_of("docs/reference/cluster/run-in-docker.md", "shoal docker load").replace(
             "myapp:dev", ETCD_IMAGE
