@@ -210,7 +210,8 @@ class FailureCauseClassifier:
                 return discount(finding, f"{trouble}: {trouble.remedy}")
         if _MEASURES_SPEED.fullmatch(finding.cause) and (lateness := self.describe_lateness()):
             return discount(finding, lateness)
-        limits = [limit for limit, since in self.engine_limits.items() if since <= finding.at]
+        # A fatal signal also ends the simulation of its program, but is the cause and not the effect.
+        limits = [why for why, since in self.engine_limits.items() if since <= finding.at and not is_certain]
         reasons = self._of_testbed() or self.ineffective_changes or limits
         if finding.kind != "crash" and reasons:
             return discount(finding, next(iter(reasons)))
