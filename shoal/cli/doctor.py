@@ -202,8 +202,10 @@ def _check_real_programs() -> DoctorCheckResult:
 
 
 def _check_images() -> DoctorCheckResult:
-    if missing := prepare_builtin_images(IMAGES_CACHE):
-        return DoctorCheckResult("warning", "; ".join(missing))
+    may_download = has_internet()
+    if missing := prepare_builtin_images(IMAGES_CACHE, downloads=may_download):
+        cause = [] if may_download else ["SHOAL_NODE_INTERNET forbids downloads"]
+        return DoctorCheckResult("warning", "; ".join([*cause, *missing]))
     return DoctorCheckResult("ok", f"all {len(catalogue.IMAGES)} are ready, also without the internet")
 
 

@@ -13,6 +13,7 @@ import pytest
 from shoal.advice.packages import LinuxDistribution, install_command
 from shoal.cli import doctor
 from shoal.guest.kernel import build
+from shoal.node.edge.builtin_images import programs
 from tests.support.session import need_command
 from tests.support.stand_ins import stand_in
 
@@ -150,3 +151,14 @@ def test_a_guest_kernel_is_promised_only_if_its_source_can_be_had(
     monkeypatch.setattr(doctor, "check_kernel_can_be_built", lambda: None)
     result = doctor.CHECKS["guest kernel"]()
     assert (result.level, words in result.text) == (level, True), result.text
+
+
+def test_it_downloads_no_program_of_an_image_if_the_internet_is_off(machine, monkeypatch):
+    monkeypatch.setenv("SHOAL_NODE_INTERNET", "false")
+    monkeypatch.setattr(doctor, "IMAGES_CACHE", machine / "images")
+    monkeypatch.setattr(programs, "SYSTEM_PATH", str(machine))
+    monkeypatch.setattr(
+        programs, "_unpack_with_dependencies", lambda names, _: pytest.fail(f"fetched {names}")
+    )
+    result = doctor.CHECKS["images"]()
+    assert (result.level, "SHOAL_NODE_INTERNET forbids downloads" in result.text) == ("warning", True), result
