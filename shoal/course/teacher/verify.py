@@ -53,6 +53,19 @@ def wrong_answers(folder: Path) -> dict[str, DeliberatelyWrongSolution]:
         raise LabError(str(error)) from None
 
 
+def _wrong_answers_for_seed(folder: Path, seed: int) -> dict[str, DeliberatelyWrongSolution]:
+    """Read a lab's wrong.yaml, and fill in the placeholders of ``loses`` and ``says``. Raises LabError."""
+    file = load(folder)
+    return {
+        name: DeliberatelyWrongSolution(
+            replace=wrong.replace,  # solution_files fills these in
+            loses=tuple(file.fill_placeholders(check, seed) for check in wrong.loses),
+            says=file.fill_placeholders(wrong.says, seed),
+        )
+        for name, wrong in wrong_answers(folder).items()
+    }
+
+
 def solution_files(
     folder: Path, seed: int, wrong: DeliberatelyWrongSolution | None = None
 ) -> dict[str, bytes]:
@@ -105,7 +118,7 @@ def verify(folder: Path, seed: int, *, only_solution: bool = False) -> list[str]
         load(folder).fill_placeholders(read_text(folder / "text.md"), seed)
     except (LabError, OSError) as error:
         raise LabError(f"text.md cannot be given to students: {error}") from None
-    answers = {SOLUTION: None, **({} if only_solution else wrong_answers(folder))}
+    answers = {SOLUTION: None, **({} if only_solution else _wrong_answers_for_seed(folder, seed))}
     grades = {
         name: grade(GradingJob(load(folder), "", (seed,), solution_files(folder, seed, wrong), trusts=True))
         for name, wrong in answers.items()
@@ -128,7 +141,7 @@ def untested_checks(folder: Path) -> list[str]:
 
     A check counts as tested if some entry in the lab's wrong.yaml is expected to fail it.
     """
-    lost = {name for wrong in wrong_answers(folder).values() for name in wrong.loses}
+    lost = {name for wrong in _wrong_answers_for_seed(folder, 0).values() for name in wrong.loses}
     return [check.name for check in load(folder).parse_with_seed(0).checks if check.name not in lost]
 
 

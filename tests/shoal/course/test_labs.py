@@ -12,7 +12,7 @@ from shoal.course.lab import LabError
 from shoal.course.loading.load import LABS, ORDER, LabFile, built_in_labs, find, load
 from shoal.course.students import derive_student_seed
 from shoal.course.submissions import write_files
-from shoal.course.teacher.verify import solution_files, verify, wrong_answers
+from shoal.course.teacher.verify import solution_files, untested_checks, verify, wrong_answers
 from tests.support.choice import sampled
 from tests.support.terminal import terminal
 from tests.verdicts.ways import crash
@@ -130,6 +130,19 @@ def test_a_misspelt_field_gives_no_free_points(tmp_path: Path, docker_cli: str) 
     (mine / "lab.yaml").write_text(load(mine).text.replace("is: true\n", f"is: true\n      - {misspelt}\n"))
     (problem,) = verify(mine, 0)
     assert 'the field "State.Runing" would pass also if it were misspelt' in problem
+
+
+@pytest.mark.slow
+def test_a_mistake_can_name_its_check_and_its_message_with_placeholders(
+    tmp_path: Path, docker_cli: str
+) -> None:
+    mine = shutil.copytree(LABS / "template", tmp_path / "mine")
+    lab = load(mine).text.replace("The server runs", "The <<server>> runs")
+    mistakes = (mine / "wrong.yaml").read_text().replace("The server runs", "The <<server>> runs")
+    (mine / "lab.yaml").write_text(lab)
+    (mine / "wrong.yaml").write_text(mistakes.replace("says: No container", "says: No container <<server>>"))
+    assert verify(mine, 0) == []
+    assert untested_checks(mine) == []
 
 
 @pytest.mark.parametrize(
