@@ -37,8 +37,10 @@ def run(
             stdin=subprocess.DEVNULL,
             check=False,
         )
-    except subprocess.TimeoutExpired:
-        raise Failed(f"{' '.join(command)}: no end after {timeout_s} s") from None
+    except subprocess.TimeoutExpired as timeout:
+        # What it has printed tells a hang from a slow machine. These are bytes, in spite of text=True.
+        printed = ((timeout.stdout or b"") + (timeout.stderr or b"")).decode(errors="replace")
+        raise Failed(f"{' '.join(command)}: no end after {timeout_s} s\n{printed}") from None
     if done.returncode != 0:
         raise Failed(f"{' '.join(command)}: exit code {done.returncode}\n{done.stdout}{done.stderr}")
     return done.stdout
