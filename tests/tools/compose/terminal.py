@@ -13,8 +13,8 @@ BLOCK = re.compile(r"^```(?:sh|console)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
 PRELUDE = """exec 2>&1
 on() ( chosen=$(shoal env "node-$1") && eval "$chosen" && shift && docker "$@" )
 """
-SCRIPT_S_MAX = 900
-"""A whole `shoal try` takes several minutes."""
+SCRIPT_S_MAX = 2400
+"""A whole `shoal try` takes several minutes, and can exceed fifteen beside the tests of `make test-all`."""
 
 
 def block_of(page: str, words: str) -> str:
