@@ -7,6 +7,7 @@ import functools
 import gc
 import importlib
 import shutil
+import zlib
 from collections.abc import Generator
 from importlib import resources
 from pathlib import Path
@@ -20,8 +21,10 @@ DOCKER_VERSION = 28
 OLD_DOCKER = f"install docker-ce-cli {DOCKER_VERSION} or newer"
 NEEDS_NEW_DOCKER = resources.files("tests") / "support/needs-docker-28.txt"
 
-LONGEST = ("test_labs.py", "test_programs.py", "test_programs_under_test.py")
-"""The files that take longest without a live cluster."""
+LONGEST = ("test_labs.py", "test_programs.py", "test_programs_under_test.py", "test_automatic_checks.py")
+"""The files that take longest, and whose tests share no live cluster."""
+TEST_PROCESSES = 3
+"""How many processes the Makefile runs side by side."""
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
@@ -61,7 +64,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         uses_cluster = live and "cluster" in getattr(item, "fixturenames", ())
         group = "images" if item.path.parent.name == "images" else str(item.path)
         if item.path.name in LONGEST and item.get_closest_marker("long"):
-            group += item.name.partition("[")[0]  # or one process would still work when the others are done
+            # Split each test's cases, or one process would still work when the others are done.
+            share = zlib.crc32(item.name.encode()) % TEST_PROCESSES
+            group += f"{item.name.partition('[')[0]}-{share}"
         item.add_marker(pytest.mark.xdist_group("cluster" if uses_cluster else group))
         for fixture, marker in (("docker_cli", "docker_cli"), ("tshark", "tshark"), ("needs_root", "root")):
             if fixture in getattr(item, "fixturenames", ()):
