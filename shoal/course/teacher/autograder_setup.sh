@@ -8,10 +8,10 @@ answer=ANSWER
 
 # Ubuntu 22.04 ships Node.js 12, which lacks syntax that students use. nodejs.org lists the checksums of each
 # release in dist/VERSION/SHASUMS256.txt.
-version=v22.17.0
+version=v26.13.1
 case "$(uname -m)" in
-x86_64) platform=linux-x64 checksum=325c0f1261e0c61bcae369a1274028e9cfb7ab7949c05512c5b1e630f7e80e12 ;;
-aarch64) platform=linux-arm64 checksum=140aee84be6774f5fb3f404be72adbe8420b523f824de82daeb5ab218dab7b18 ;;
+x86_64) platform=linux-x64 checksum=5c063e46bab0fbc1c17cc445d7ff129cbdcd0471be6ed83b6ab864f8143bc864 ;;
+aarch64) platform=linux-arm64 checksum=89e1853138db51e8b82d3e98ba9c0d3f2956a28e5e55ea1b7e12d25aae92d5dd ;;
 *)
     echo "The autograder needs an x86-64 or ARM64 machine, and this is $(uname -m)." >&2
     exit 1
@@ -32,6 +32,8 @@ else
     if has_package openjdk-17-jdk-headless; then jdk=openjdk-17-jdk-headless; else jdk=default-jdk-headless; fi
     apt-get install --yes --no-install-recommends "$jdk" rustc gcc libc6-dev
 
+    # The builds of nodejs.org link to libatomic.
+    apt-get install --yes --no-install-recommends libatomic1
     name=node-$version-$platform
     curl --fail --silent --show-error --location --retry 3 --output node.tar.xz "https://nodejs.org/dist/$version/$name.tar.xz"
     if ! echo "$checksum  node.tar.xz" | sha256sum --check --status; then

@@ -66,7 +66,8 @@ def test_it_installs_a_new_node_js_and_checks_the_hashes_of_packages(
     code, said = set_up(script, tmp_path, machine)
     assert code == 0, said
     [major] = re.findall(rf"^curl .* https://nodejs.org/dist/v(\d+)\S+-linux-{platform}.tar.xz$", said, re.M)
-    assert int(major) >= 18
+    assert int(major) >= 26
+    assert re.search(r"^apt-get install .* libatomic1$", said, re.M)
     assert re.search(r"^apt-get install .* python3.11-venv$", said, re.M)
     assert re.search(r"^pip install .*--require-hashes --requirement requirements.txt$", said, re.M)
 
