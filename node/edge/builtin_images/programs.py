@@ -54,7 +54,7 @@ class DebianPackageCache:
         """
         folder = self.cache / f"package-{'+'.join(names)}"
         if not (self.downloads or folder.is_dir()):
-            raise Unavailable("this cluster has no internet")
+            raise Unavailable("the internet is turned off")
         return build_folder_once(folder, lambda new: _unpack_with_dependencies(names, new))
 
 

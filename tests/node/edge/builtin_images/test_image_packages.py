@@ -62,7 +62,7 @@ def test_a_program_that_cannot_be_had_is_named_with_its_package(archive: Path, c
 
 def test_without_downloads_only_an_earlier_one_is_used(archive: Path, cache: Path) -> None:
     offline = DebianPackageCache(cache, downloads=False)
-    with pytest.raises(Unavailable, match=r"needs greeter, .*this cluster has no internet"):
+    with pytest.raises(Unavailable, match=r"needs greeter, .*the internet is turned off"):
         find_or_download_program("greeter", "greeter", offline)
     downloaded = find_or_download_program("greeter", "greeter", DebianPackageCache(cache))
     assert find_or_download_program("greeter", "greeter", offline) == downloaded
