@@ -41,7 +41,7 @@ else
 	@$(call with_system_packages,$(ORDINARY_TESTS))
 endif
 
-# The real engines mostly wait, so they run beside the first phase. In the background they miss Ctrl-C, hence the trap.
+# The real engines run beside the first phase, to use the time in which tests wait. In the background they miss Ctrl-C, hence the trap.
 REAL_ENGINES = if [ "$$(id -u)" = 0 ]; then make --keep-going differential compose-test; \
 	else echo "Left out, because only root can start real Docker engines: make differential compose-test"; fi
 test-all: dev ## run all tests: also the long ones and, as root, real engines; one area: make test-all ONLY=tests/shoal/guest
