@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 from datetime import UTC, datetime
 
 from ..model.ids import short
@@ -11,7 +12,7 @@ from ..model.times import parse_duration
 from ..runtime import users
 from ..runtime.signals import SIGTERM
 from .kernel_files import list_kernel_directory, read_file
-from .options import UnsupportedUsage, WrongUsage, read, whole
+from .options import UnsupportedUsage, WrongUsage, read
 from .process import Process
 from .removed import hint_for_removed_stub
 from .table import find_program_or_report_missing, run_stub_program
@@ -150,9 +151,16 @@ def _evaluate_condition(process: Process, words: tuple[str, ...]) -> bool:
         case [first, "=" | "!=" as sign, second]:
             return (first == second) == (sign == "=")
         case [first, sign, second] if sign in _RELATIONS:
-            left, right = (whole(word.strip(), 10**12, "the number") for word in (first, second))
+            left, right = _parse_signed_integer(first), _parse_signed_integer(second)
             return (left > right) - (left < right) in _RELATIONS[sign]
     raise UnsupportedUsage(f"the condition {' '.join(words)}")
+
+
+def _parse_signed_integer(word: str) -> int:
+    """Parse an operand of `test`, which may have a sign and blanks around it. Raises UnsupportedUsage."""
+    if not re.fullmatch(r"[+-]?[0-9]{1,18}", word.strip()):  # 18 digits fit the 64 bits of the real `test`
+        raise UnsupportedUsage(f"the number {word}")
+    return int(word)
 
 
 async def print_hello_world(process: Process) -> int:

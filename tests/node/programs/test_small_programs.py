@@ -52,6 +52,7 @@ def test_every_program_refuses_an_option_that_it_does_not_know() -> None:
         ("mkdir -p /a/b; touch /a/x; ls /a; rm -r /a; ls /a", "b\nx\nls: /a: No such file or directory\n"),
         ("rm /tmp", "rm: '/tmp' is a directory\n"),
         ("[ 10 -gt 9 ] && [ ! -d /f ] && [ -f /f ] && test a != b && echo all", "all\n"),
+        ("test -1 -lt 0 && [ -2 -lt -1 ] && [ +3 -eq 3 ] && [ ! 1 -eq -1 ] && echo signs", "signs\n"),
         ("id; id -u; whoami", "uid=0(root) gid=0(root) groups=0(root)\n0\nroot\n"),
         ("timeout 2 echo quick; timeout 1 sleep 5; echo $?", "quick\nTerminated\n143\n"),
         ("timeout 1 nosuch; echo $?", "timeout: can't execute 'nosuch': No such file or directory\n127\n"),
