@@ -17,6 +17,7 @@ Times are nanoseconds of the program's monotonic clock. Its date is EPOCH + NOW.
 from __future__ import annotations
 
 import asyncio
+import fcntl
 import hashlib
 import os
 import re
@@ -196,6 +197,8 @@ class VirtualTimeProgram:
         ours, theirs = socket.socketpair()
         self._channel = ShimChannel(ours, timeout_s)
         self._errors = tempfile.TemporaryFile("a+b")  # noqa: SIM115 - closed with the program
+        # TemporaryFile sets no O_APPEND, without which a write after the truncation leaves a hole.
+        fcntl.fcntl(self._errors, fcntl.F_SETFL, os.O_APPEND)
         epoch_ns = round((clock.wall() - clock.now()) * 1000) * 10**6
         numbers = (self._now_ns(), epoch_ns, int.from_bytes(seed[:6], "little"), int.from_bytes(seed[:2]) + 2)
         environment = {"SHOAL_START": " ".join(map(str, (theirs.fileno(), *numbers))), **GO_SETTINGS}

@@ -79,8 +79,10 @@ class Observer:
         return next(body for _, body in self.messages if body["type"] == kind)
 
 
-def observe(choice: ProgramInvocation, folder: Path, seed: str = "1", last: int = 0, **more: Any) -> Observer:
-    """Run a probe for two virtual seconds, in a new folder."""
+def observe(
+    choice: ProgramInvocation, folder: Path, seed: str = "1", last: int = 0, errors: str = "", **more: Any
+) -> Observer:
+    """Run a probe for two virtual seconds, in a new folder. It must write just ``errors`` to stderr."""
 
     async def main() -> None:
         place = _local_execution_environment(choice, None)
@@ -95,8 +97,16 @@ def observe(choice: ProgramInvocation, folder: Path, seed: str = "1", last: int 
     observer = Observer(last)
     folder.mkdir()
     run_on_virtual_time(main())
-    assert observer.errors == ""
+    assert observer.errors == errors
     return observer
+
+
+def test_what_a_program_logs_in_several_turns_arrives_unchanged(node_js: str, tmp_path: Path) -> None:
+    program = tmp_path / "logs.js"
+    program.write_text(
+        "require('readline').createInterface(process.stdin).on('line', () => console.error('got'))"
+    )
+    observe(choose(str(program), []), tmp_path / "run", errors="got\n" * len(REQUESTS))
 
 
 def test_random_numbers_and_orders_follow_the_seed(probe: ProgramInvocation, tmp_path: Path) -> None:
