@@ -7,9 +7,11 @@ from pathlib import Path
 
 import yaml
 
+from shoal.scenario.schema.model import Scenario
+
 FILE_BYTES_MAX = 1 << 20
 """Any file can be named by mistake, so only its beginning is parsed."""
-_ONLY_IN_SCENARIOS = frozenset({"title", "timeline"})
+_ONLY_IN_SCENARIOS = frozenset(Scenario.__struct_encode_fields__) - {"services", "networks"}
 
 
 def has_keys_of_compose_file(keys: Collection[str]) -> bool:

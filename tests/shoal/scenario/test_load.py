@@ -12,6 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from shoal.cli.commands.scenario import list_steps
+from shoal.scenario.files.compose_files import is_compose_project
 from shoal.scenario.files.load import ScenarioError, load, parse, parse_yaml
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.schema.background import ScenarioTraffic
@@ -221,6 +222,14 @@ def test_every_step_and_its_keys_are_listed() -> None:
     listed = json.loads(CliRunner().invoke(list_steps, ["--json"]).stdout)
     assert {step["name"] for step in listed} >= {"partition", "kill", "run", "expect"}
     assert not [step["name"] for step in listed if not step["sentence"].endswith(".")]
+
+
+@pytest.mark.parametrize("key", ["nodes: 1", "lasts: 2s", "containers: {probe: {on: node-1}}"])
+def test_a_scenario_with_services_is_not_taken_for_a_compose_file(key: str, tmp_path: Path) -> None:
+    file = tmp_path / "web.yaml"
+    file.write_text(f"services: {{web: {{image: nginx}}}}\n{key}\n")
+    assert not is_compose_project(file)
+    assert list(load(file).services) == ["web"]
 
 
 def test_a_compose_file_is_not_taken_for_a_wrong_scenario() -> None:
