@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Generator, Iterable
 from concurrent.futures import Executor
 from functools import partial
+from pathlib import Path
 
 import msgspec
 
@@ -14,6 +16,8 @@ from shoal.scenario.files.load import parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
+from shoal.scenario.schema.programs import all_programs
+from shoal.scenario.worlds.testbed import Unsupported
 from shoal.search.detours import play_past_accepted_failures
 from shoal.simulator.play import play_showing_progress
 
@@ -30,11 +34,20 @@ def explore(
 
     To keep the results small, the fields ``story`` and ``samples`` are left empty for runs that passed.
     """
-    play_seed = partial(_play_seed, scenario_to_yaml(scenario), None if machines else board)
+    text = scenario_to_yaml(scenario)
     if machines:
-        yield from play_seeds_on_dask(machines, play_seed, seeds)
+        folders = [program.files for _, program in all_programs(scenario) if program.files]
+        yield from play_seeds_on_dask(machines, partial(_play_seed_on_dask_worker, text, folders), seeds)
     else:
-        yield from play_seeds(play_seed, seeds, processes, on_wait)
+        yield from play_seeds(partial(_play_seed, text, board), seeds, processes, on_wait)
+
+
+def _play_seed_on_dask_worker(text: str, folders: Iterable[str], seed: int) -> Result:
+    """Play one seed on a Dask worker. Raises Unsupported if its machine lacks a folder of the project."""
+    for folder in folders:
+        if not Path(folder).is_dir():
+            raise Unsupported(f"the worker on {os.uname().nodename} has no folder {folder}: copy yours there")
+    return _play_seed(text, None, seed)
 
 
 def _play_seed(text: str, board: SeedProgressBoard | None, seed: int) -> Result:

@@ -8,6 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from shoal.pools.dask_pool import dask_executor
+from shoal.scenario.files.load import load
+from shoal.scenario.worlds.testbed import Unsupported
+from shoal.simulator.explore import explore
 from tests.shoal.course.dask_cluster import dask_cluster
 from tests.shoal.course.handing_in import GRADE, answer, contents, grade, hand_in
 
@@ -27,6 +31,24 @@ def test_a_machine_that_dies_loses_no_grade(tmp_path: Path) -> None:
         assert "4 seeds passed" in subprocess.check_output([*SIM, "--on", address], text=True)
     grade(tmp_path, "11", "--out", "here")
     assert contents(tmp_path / "grades") == contents(tmp_path / "here")
+
+
+@pytest.mark.long
+def test_a_worker_without_the_project_fails_no_seed(tmp_path: Path) -> None:
+    """The folder is removed once the scenario is read, so the workers find none."""
+    (tmp_path / "app").mkdir()
+    file = tmp_path / "scenario.yaml"
+    file.write_text("nodes: 1\ncontainers: {db: {on: node-1, files: app, command: [sleep, '9']}}\n")
+    scenario = load(file)
+    (tmp_path / "app").rmdir()
+    with (
+        dask_cluster(tmp_path) as (address, _),
+        dask_executor(address, insecure=False) as machines,
+        pytest.raises(
+            Unsupported, match=rf"the worker on \S+ has no folder {tmp_path}/app: copy yours there"
+        ),
+    ):
+        list(explore(scenario, range(2), machines=machines))
 
 
 @pytest.mark.long
