@@ -42,6 +42,8 @@ def shoal_command(folder, *words):
 def test_a_store_gets_its_verdict_in_a_partition(engine, behaviour, model, finding, tmp_path, request):
     if engine == "sim":
         request.getfixturevalue("guest_kernel")
+    # Only a rare order of operations shows a forgotten read, and six seconds on a busy machine can lack it.
+    cut_s = 30 if behaviour == "forgets-reads" else 6
     program = {"network": "app", "image": "python", "files": "store"}
     shutil.copytree(FILES, tmp_path / "store")
     scenario = {
@@ -62,8 +64,10 @@ def test_a_store_gets_its_verdict_in_a_partition(engine, behaviour, model, findi
                 **REQUESTS,
             }
         ],
-        "timeline": [{"at": "2s", "do": "partition", "containers": ["n3"], "to": ["n1", "n2"], "for": "6s"}],
-        "lasts": "10s",
+        "timeline": [
+            {"at": "2s", "do": "partition", "containers": ["n3"], "to": ["n1", "n2"], "for": f"{cut_s}s"}
+        ],
+        "lasts": f"{cut_s + 4}s",
         "settle": "10s",
     }
     (tmp_path / "s.yaml").write_text(json.dumps(scenario))
