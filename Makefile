@@ -51,7 +51,7 @@ else
 	@mkdir -p build; trap "kill 0" INT; failed=0; ($(REAL_ENGINES)) >build/real-engines.log 2>&1 & engines=$$!; \
 	$(PYTEST) $(SIDE_BY_SIDE) 3 -m "not alone" || failed=1; \
 	wait $$engines || failed=1; cat build/real-engines.log; \
-	$(PYTEST) $(SIDE_BY_SIDE) 2 -m alone || failed=1; exit $$failed
+	$(PYTEST) -m alone || failed=1; exit $$failed
 endif
 
 ROOTLESS_TESTS := tests/e2e/test_try*.py tests/e2e/test_private_copies.py tests/shoal/guest tests/e2e/test_gallery.py
