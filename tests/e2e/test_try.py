@@ -210,7 +210,7 @@ def test_wrong_input_is_refused_before_anything_starts(user):
             "--report compose.yaml": "would overwrite compose.yaml",
             "--accept web": "is no id of a finding",
             "--outage 0s": "--outage is longer",
-            "-- no-such-program": "has no program",
+            "-- no-such-program": 'has no program "no-such-program": install it',
         }.items():
             code, output = user.run("try", *words.split())
             assert (code, error in output) == (2, True), output

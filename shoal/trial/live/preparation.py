@@ -32,7 +32,8 @@ def check_options(files: Sequence[Path], options: TryCommandOptions) -> None:
     program = options.command[0] if options.command and not options.tester else ""
     if program not in ("", "docker-compose") and not shutil.which(program):  # Shoal can lend its Compose
         raise Unsupported(
-            f'this machine has no program "{program}": for a line of shell, write -- sh -c LINE'
+            f'this machine has no program "{program}": install it, or put it on your PATH. '
+            "For a line of shell, write -- sh -c LINE"
         )
     if min(options.settle_s, options.budget_s) <= 0:
         raise Unsupported("--settle and --budget are longer than 0s")
