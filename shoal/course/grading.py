@@ -45,7 +45,6 @@ from shoal.maelstrom.programs.launcher import StartError
 from shoal.node.errors import Failed, NodeError, TimedOut
 from shoal.node.model.visible import escape_control_characters
 from shoal.simulator.kernel.fork_server import get_or_start_fork_server
-from shoal.simulator.stub_gaps import REMEDY
 
 REAL_TIME = "This program runs in real time. So another run can give another grade."
 LOST_POINTS = "the answer has lost points in the simulation"
@@ -125,7 +124,7 @@ def _grade_docker_commands(job: GradingJob, lab: Lab) -> Grading:
 
         check_marks = tuple(run_lab_checks(lab, answers, with_tries(examine, lab, job.seeds[0])))
         result = job.make_grade(lab, check_marks, *script.notes, remark=remark)
-        gaps = tuple(gap.removesuffix(f": {REMEDY}") for gap in simulation.testbed.limitation_messages())
+        gaps = tuple(gap.what for gap in simulation.testbed.gaps() if gap.may_cause_failure)
     has_commands = any(line.partition(b"#")[0].strip() for line in job.files.get(SCRIPT, b"").splitlines())
     return Grading(result, script.output, gaps, has_commands and not all(verdicts))
 

@@ -28,6 +28,7 @@ from shoal.maelstrom.run import QUIET, ExecutionEnvironment, MaelstromRun, Maels
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.node.edge.clock import SystemClock
 from shoal.node.interfaces import Timer
+from shoal.scenario.results.gaps import doubts_from
 from shoal.search.runs import confirm_by_replay
 from shoal.simulator.loop import VirtualClock, VirtualTimeLoop
 from shoal.simulator.loop import run as run_on_virtual_time
@@ -99,7 +100,10 @@ async def _launch_programs_and_run_test(
             )
             result = await MaelstromRun(settings, seed, place, watch).play_and_judge(root)
             return msgspec.structs.replace(
-                result, verdict=result.verdict + launcher.testbed.collect_new_node_crashes()
+                result,
+                verdict=result.verdict
+                + launcher.testbed.collect_new_node_crashes()
+                + doubts_from(launcher.testbed.gaps()),
             )
         result = await MaelstromRun(
             settings, seed, _local_execution_environment(choice, jails), watch

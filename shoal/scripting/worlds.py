@@ -234,7 +234,7 @@ def _yield_swarm_then_check_verdict(
     for text in reasons:
         warnings.warn(text, stacklevel=1)
     if swarm.is_simulated:  # the script has seen these commands fail, and has not objected
-        for gap in session.testbed.limitation_messages():
+        for gap in map(str, session.testbed.gaps()):
             warn_without_raising(gap)
             reasons += (gap,)
     if needed.findings:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from shoal.node.model.gaps import EVENT, Gap, GapLog
 from shoal.scenario.worlds.crashes import NodeCrashCollector
 
 DROPPED = "log.cut"
@@ -37,13 +38,14 @@ class LoggedEvent:
 class EventLog:
     """Keeps the most recent telemetry events of all simulated nodes, stamped with virtual time.
 
-    A full log replaces its older half with one entry that says how many events were dropped. Node crashes are
-    also collected in ``crashes``, so that dropping events cannot change the verdict.
+    A full log replaces its older half with one entry that says how many events were dropped. Node crashes
+    and gaps are also collected apart, so that dropping events cannot change the verdict.
     """
 
     def __init__(self, now: Callable[[], float]) -> None:
         self.events: list[LoggedEvent] = []
         self.crashes = NodeCrashCollector()
+        self.gaps = GapLog()
         self._dropped = 0
         self._now = now
 
@@ -57,6 +59,8 @@ class EventLog:
             self._drop_older_half()
         self.events.append(LoggedEvent(self._now(), node, event, tuple(fields.items()), is_detail))
         self.crashes.record_event(self._now(), node, event, fields)
+        if event == EVENT:
+            self.gaps.record(Gap.from_event_fields(fields))
 
     def _drop_older_half(self) -> None:
         half = len(self.events) // 2

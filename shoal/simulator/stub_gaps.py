@@ -9,16 +9,14 @@ from collections.abc import Sequence
 from typing import Any
 
 from shoal.advice.suggestions import real_programs_switch
-from shoal.judge.verdict import Verdict
 from shoal.node.errors import NodeError
 from shoal.node.model.container import ContainerRecord
+from shoal.node.model.gaps import Gap, GapLog
 from shoal.node.model.mount import MountPoint
 from shoal.node.programs.removed import INSTEAD, SHELL_INSTEAD
 from shoal.node.programs.simulated_runtime import SimulatedRuntime
 from shoal.node.runtime import catalogue
 
-REASONS_MAX = 10
-"""How many reasons are recorded. More would not change the verdict."""
 NAME_MAX = 60
 REMEDY = (
     f"play real programs, with {real_programs_switch()} for a scenario, "
@@ -59,9 +57,8 @@ NOT_IN_BUSYBOX = ("apt", "apt-get", "curl", "dash", "dig", "host", "iperf3", "pe
 class MissingStubFeatureTracker:
     """Collects the commands and options that containers have used, and that no stub program supports."""
 
-    def __init__(self) -> None:
-        self.reasons: dict[str, None] = {}
-        self._taken = 0
+    def __init__(self, gaps: GapLog) -> None:
+        self._gaps = gaps
 
     def record_unsupported_usage(self, container: ContainerRecord, program: str, usage: str) -> None:
         """Record that a container has used a command or option that the stub programs do not support.
@@ -81,16 +78,7 @@ class MissingStubFeatureTracker:
 
     def record_missing_feature(self, gap: str) -> None:
         """Record ``gap``, a description of an unsupported feature, as a reason why the run is undecided."""
-        if len(self.reasons) < REASONS_MAX:
-            self.reasons[f"{gap}: {REMEDY}"] = None
-
-    def pop_missing_features_as_verdict(self) -> Verdict:
-        """Return a verdict that lists the unsupported features used since the previous call.
-
-        The verdict is undecided if there are any, and passed otherwise.
-        """
-        new, self._taken = tuple(self.reasons)[self._taken :], len(self.reasons)
-        return Verdict(undecided=new)
+        self._gaps.record(Gap("imitated", gap, REMEDY))
 
 
 class StubOnlyRuntime(SimulatedRuntime):

@@ -18,6 +18,7 @@ from shoal.node.datapath.hop import ObservedFrameHop
 from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.errors import Unavailable
 from shoal.node.model.delays import DelayTotals
+from shoal.node.model.gaps import GapLog
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.results.result import Line
 from shoal.scenario.schema.distance import request_allowance_s
@@ -231,14 +232,11 @@ class SimulatedTestbed(WorldListener):
     def load(self) -> float:
         return 0.0
 
-    def limitation_messages(self) -> dict[str, None]:
-        return dict(self._world.stub_gaps.reasons)
+    def gaps(self) -> GapLog:
+        return self._world.log.gaps
 
     def collect_new_node_crashes(self) -> Verdict:
-        return (
-            self._world.log.crashes.pop_new_crashes_as_verdict(self._start)
-            + self._world.stub_gaps.pop_missing_features_as_verdict()
-        )
+        return self._world.log.crashes.pop_new_crashes_as_verdict(self._start)
 
     async def follow_calls(self) -> None:
         self._follows_calls = True

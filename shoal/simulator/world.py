@@ -129,12 +129,12 @@ class World:
         loop = asyncio.get_running_loop()
         assert isinstance(loop, VirtualTimeLoop), "a simulated world runs on virtual time"
         self.loop = loop
-        self.stub_gaps = MissingStubFeatureTracker()
         self.listeners: list[WorldListener] = []
         self.seed = seed
         self.timing = timing or Timing()
         self.clock = VirtualClock(loop)
         self.log = EventLog(self.clock.now)
+        self.stub_gaps = MissingStubFeatureTracker(self.log.gaps)
         loop.set_exception_handler(partial(_log_unhandled_exception, self.log))
         self.transport = Transport(self.clock, rng_for_component(seed, "fabric"), self.timing.transport)
         self.new_rng: Callable[[str, str], random.Random] = lambda node, component: rng_for_component(

@@ -109,6 +109,7 @@ async def check_calls(testbed: LiveTestbed, log: CallLog, port: int) -> None:
     writer.close()
     assert log.is_complete_since(0)
     assert not testbed.collect_new_node_crashes().undecided
+    assert not testbed.gaps()
 
 
 @pytest.mark.long

@@ -63,6 +63,7 @@ def test_ready_hosts_have_joined_and_only_a_fault_ends_a_lease(lab_home, tmp_pat
             send_signal(cluster.nodes[0].process, signal.SIGCONT)
             kill_pause_or_resume_node(cluster.name, "node-2", "resume")
             assert not testbed.collect_new_node_crashes().undecided
+            assert not testbed.gaps()
         await store.close()
 
     try:

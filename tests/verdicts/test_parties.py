@@ -5,6 +5,7 @@ from msgspec.structs import replace
 
 import shoal
 from shoal.judge.verdict import Finding, Verdict
+from shoal.node.model.gaps import GapLog
 from shoal.scenario.files.load import parse
 from shoal.scenario.observers.parties import FailureCauseClassifier, InfrastructureSlowdown
 from shoal.simulator.play import play
@@ -77,7 +78,7 @@ def test_a_broken_invariant_fails_only_a_run_without_a_program(files, word, monk
     [(True, 11, True), (True, 13, False), (False, 22, True), (False, 24, False)],
 )
 def test_a_busy_machine_excuses_less_than_a_stall(is_load, at, is_excused):
-    parties = FailureCauseClassifier((), tuple, tests_programs=True)
+    parties = FailureCauseClassifier((), GapLog, tests_programs=True)
     parties.record_slowdown(InfrastructureSlowdown(4, 8, "trouble", "run it again", is_load=is_load))
     verdict = parties.attribute_blame(Verdict((Finding("traffic", "no answer", at),)))
     assert verdict.word == ("undecided" if is_excused else "failed")
@@ -116,7 +117,7 @@ def test_only_a_random_fault_that_met_the_workload_makes_up_for_a_starved_one(ma
     result = play(parse(PAIR + HANGING_SET)).result
     starved = replace(result.faults[0], is_drawn=True)
     other = replace(starved, step=9, matched=matched, at=at, ended=at + 1)
-    parties = FailureCauseClassifier((), tuple, tests_programs=True)
+    parties = FailureCauseClassifier((), GapLog, tests_programs=True)
     parties.record_slowdown(InfrastructureSlowdown(0, 4, "it was busy", "run it again", is_load=True))
     assert parties.attribute_workload_blame(result.workloads[0], [starved, other]).verdict.word == word
     failed = replace(result.workloads[0], verdict=Verdict((Finding("traffic", "a stale read", 99.0),)))

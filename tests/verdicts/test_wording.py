@@ -13,6 +13,7 @@ from shoal.course.checks import rules
 from shoal.guest.messages import MissingKernelFeature
 from shoal.guest.missing import discount_for_missing_features
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
+from shoal.node.model.gaps import GapLog
 from shoal.report.summary import undecided_reasons
 from shoal.scenario.docker.commands import NO_RESULT
 from shoal.scenario.files.load import parse
@@ -38,7 +39,7 @@ timeline: [{{at: 1s, do: exec, container: app, command: [sh, /tmp/do]}}]
 
 
 def after_a_stall(verdict):
-    parties = FailureCauseClassifier((), tuple, tests_programs=True)
+    parties = FailureCauseClassifier((), GapLog, tests_programs=True)
     parties.record_slowdown(replace(STALL))
     return parties.attribute_blame(verdict)
 

@@ -13,6 +13,7 @@ from typing import Any
 
 from ...errors import InvalidParameter
 from ...interfaces import Clock
+from ...model import gaps
 from ...settings import LOG_LEVELS
 from .log_lines import format_json_log_line, format_text_log_line
 from .log_output import LogLineWriter
@@ -29,6 +30,7 @@ LEVEL_OF = {
     "node.failed_to_start": "error",
     "node.stopped_late": "warning",
     "node.timed_out": "warning",
+    gaps.EVENT: "warning",
     "image.replaced": "warning",
     "host.change_ineffective": "warning",
     "container.hit_limitation": "warning",
@@ -62,6 +64,17 @@ LEVEL_OF = {
     "swarm.endpoint_removed": "debug",
 }
 """Levels of events; all others have the level "info"."""
+READ_BY_VERDICTS = frozenset(
+    {
+        gaps.EVENT,
+        "node.timed_out",
+        "image.replaced",
+        "host.change_ineffective",
+        "container.hit_limitation",
+        "keeper.crashed",
+    }
+)
+"""The warnings that are written at every log level, because a run could wrongly pass without them."""
 RENDERERS = {"text": format_text_log_line, "json": format_json_log_line}
 
 
@@ -80,7 +93,11 @@ class TelemetryEventLogger:
 
     def _configure_logger(self, level: str) -> None:
         self.level = level
-        self._log = structlog.wrap_logger(
+        self._log = self._new_logger(level)
+        self._unfiltered_log = self._new_logger("debug")
+
+    def _new_logger(self, level: str) -> Any:
+        return structlog.wrap_logger(
             self._output,
             processors=[structlog.processors.add_log_level, self._format_line],
             wrapper_class=structlog.make_filtering_bound_logger(
@@ -109,7 +126,8 @@ class TelemetryEventLogger:
         return LEVEL_OF.get(event) == "debug" and self.level != "debug"
 
     def emit(self, event: str, **fields: object) -> None:
-        is_written = getattr(self._log, LEVEL_OF.get(event, "info"))(event, **fields)
+        log = self._unfiltered_log if event in READ_BY_VERDICTS else self._log
+        is_written = getattr(log, LEVEL_OF.get(event, "info"))(event, **fields)
         if is_written and (lost := self._output.lost) > self._lost_reported:
             self._log.error("log.lost", lines=lost - self._lost_reported)
             self._lost_reported = lost

@@ -13,6 +13,7 @@ from shoal.cluster.record import Cluster, disk_full_message
 from shoal.judge.verdict import Verdict
 from shoal.machine import timeouts
 from shoal.node.edge.telemetry.log_lines import read
+from shoal.node.model.gaps import EVENT, Gap, GapLog
 from shoal.scenario.worlds.crashes import NodeCrashCollector
 
 REPLACED = "image.replaced"
@@ -34,23 +35,23 @@ class NodeCrashLogScanner:
         unread = ", ".join(self._unread)
         reason = f"{unread} were not checked for crashes: look for node.bug in the logs on their machines"
         self.unchecked = Verdict(undecided=(reason,) if self._unread else ())
-        self.troubles: dict[str, None] = {}
-        """The reasons why this run is undecided, such as Shoal's own timeouts or a full disk."""
+        self.gaps = GapLog()
+        """What the nodes have not done as they were asked, and their timeouts and full disks."""
         self.killed_during_sync: list[str] = []
         """The nodes killed with unfinished syncs, until a verdict reports them."""
         self._place = None if cluster.is_remote else cluster.directory.parent
         self.full_disk = ""
         """An error message if the cluster's disk was ever full, so that writes failed; otherwise ""."""
-        self.stand_ins: dict[tuple[str, str], str] = {}
-        """A message for each (node, image) where a built-in image is used instead, even from earlier runs."""
+        self.stand_ins: dict[tuple[str, str], Gap] = {}
+        """A gap for each (node, image) where a built-in image is used instead, even from earlier runs."""
         self.listeners: list[Callable[[Mapping[str, str]], None]] = []
         """Callbacks that get the fields of each new log record."""
         if not is_new:
             for node in self._hosts:
                 for line in self._read_new_lines(node):
                     if REPLACED in line:
-                        self._record_trouble(node, read(line))
-        self.troubles.clear()
+                        self._record_gap(node, read(line))
+        self.gaps = GapLog()
 
     def scan_new_lines(self) -> None:
         """Scan the nodes' new log lines for crashes and timeouts.
@@ -63,7 +64,7 @@ class NodeCrashLogScanner:
                 if fields["timestamp"]:  # otherwise it is plain output, not a log record
                     at = datetime.fromisoformat(fields["timestamp"]).timestamp() + host.clock.wall_offset_s()
                     self._crashes.record_event(at, node, fields["event"], fields)
-                    self._record_trouble(node, fields)
+                    self._record_gap(node, fields)
                     for listener in self.listeners:
                         listener(fields)
 
@@ -71,7 +72,7 @@ class NodeCrashLogScanner:
         """Forget the failed pulls of these images so far, because the run accepts their imitations."""
         self.scan_new_lines()
         for key in [key for key in self.stand_ins if key[1] in images]:
-            self.troubles.pop(self.stand_ins.pop(key), None)
+            self.gaps.withdraw(self.stand_ins.pop(key))
 
     def _read_new_lines(self, node: str) -> list[str]:
         host, lines = self._hosts[node], []
@@ -79,25 +80,31 @@ class NodeCrashLogScanner:
             lines = host.logs.read_new_lines()
             if host.logs.is_disk_full():
                 self.full_disk = disk_full_message(self._place or node)
-                self.troubles[self.full_disk] = None
+                self.gaps.record(Gap("trouble", self.full_disk))
         if host.failure and node not in self._unread:
-            self.troubles[host.failure] = None
+            self.gaps.record(Gap("trouble", host.failure))
         return lines
 
-    def _record_trouble(self, node: str, fields: Mapping[str, str]) -> None:
-        if fields["event"] == "node.timed_out":
-            self.troubles[f"{node} has waited too long for {fields['waited_for']}: {timeouts.REMEDY}"] = None
-        elif fields["event"] == "host.change_ineffective":  # a snapshot misses it if the host dies first
-            self.troubles[f"on {node}, {fields['change']}"] = None
-        elif fields["event"] == "container.hit_limitation":
-            self.troubles[f"this machine has hindered {fields['name']}: {fields['limitation']}"] = None
-        elif fields["event"] == REPLACED:
-            self.stand_ins[node, fields["image"]] = message = (
+    def _record_gap(self, node: str, fields: Mapping[str, str]) -> None:
+        event = fields["event"]
+        if event == EVENT:
+            gap = Gap.from_event_fields(fields)
+        elif event == "node.timed_out":
+            gap = Gap("trouble", f"{node} has waited too long for {fields['waited_for']}", timeouts.REMEDY)
+        elif event == "host.change_ineffective":  # a snapshot misses it if the host dies first
+            gap = Gap("imitated", f"on {node}, {fields['change']}")
+        elif event == "container.hit_limitation":
+            gap = Gap("trouble", f"this machine has hindered {fields['name']}", fields["limitation"])
+        elif event == REPLACED:
+            self.stand_ins[node, fields["image"]] = gap = Gap(
+                "imitated",
                 f"{node} has a built-in image in the place of {fields['image']}, which was not pulled: "
                 f"{fields['reason']}. Pull it again later. To choose built-in images, "
-                "set SHOAL_NODE_INTERNET=false and no registry_mirror"
+                "set SHOAL_NODE_INTERNET=false and no registry_mirror",
             )
-            self.troubles[message] = None
+        else:
+            return
+        self.gaps.record(gap)
 
     def verdict_for_new_crashes(self, start: float) -> Verdict:
         """Return a verdict with the node crashes that were logged since the previous call.
@@ -108,10 +115,7 @@ class NodeCrashLogScanner:
         busy = "{} lost its power before it had finished all syncs: run it again, with less load"
         unfinished, self.killed_during_sync = tuple(map(busy.format, self.killed_during_sync)), []
         return (
-            self._crashes.pop_new_crashes_as_verdict(start)
-            + Verdict(undecided=tuple(self.troubles))
-            + self.unchecked
-            + Verdict(undecided=unfinished)
+            self._crashes.pop_new_crashes_as_verdict(start) + self.unchecked + Verdict(undecided=unfinished)
         )
 
     def close(self) -> None:

@@ -40,6 +40,7 @@ from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.errors import NodeError, TimedOut, Unavailable
 from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.delays import DelayTotals
+from shoal.node.model.gaps import Gap, GapLog
 from shoal.node.model.output_events import Named
 from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
@@ -360,7 +361,9 @@ class LiveTestbed:
         except EngineApiError as error:
             is_late = error.status == TIMED_OUT and self.hosts[node].is_up()
             if is_late:
-                self.crash_logs.troubles[f"{node} has not answered in time: {timeouts.REMEDY}"] = None
+                self.crash_logs.gaps.record(
+                    Gap("trouble", f"{node} has not answered in time", timeouts.REMEDY)
+                )
             return Outcome(-1, str(error), is_unsent=isinstance(error, CommandNotStarted), is_late=is_late)
 
     # -- observing --------------------------------------------------------------------------------
@@ -369,9 +372,9 @@ class LiveTestbed:
         self.crash_logs.scan_new_lines()
         return await self._state.read(self.now(), dict(self.reachable_node_clients()))
 
-    def limitation_messages(self) -> dict[str, None]:
+    def gaps(self) -> GapLog:
         self.crash_logs.scan_new_lines()
-        return self.crash_logs.troubles
+        return self.crash_logs.gaps
 
     def collect_new_node_crashes(self) -> Verdict:
         return (

@@ -26,6 +26,7 @@ from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.observers.expectations import FailedProbe
 from shoal.scenario.observers.invariant_runner import INTERVAL_S
 from shoal.scenario.play.sequence import execute_steps_and_judge, set_up_and_execute_steps
+from shoal.scenario.results.gaps import doubts_from
 from shoal.scenario.schema.model import Scenario, fault_duration_of
 from shoal.scenario.schema.topology import node_settings_of
 from shoal.scenario.schema.values import Seconds
@@ -78,9 +79,10 @@ async def check_condition_on_cluster(
         verdict, why = await _evaluate_condition(named, testbed, probes.append), ""
     if verdict.findings:
         verdict = await _with_dead_containers(verdict, testbed, names_all=set_up is not None)
-    crashes = testbed.collect_new_node_crashes()
+    causes = [gap for gap in testbed.gaps() if gap.may_cause_failure]
+    crashes = testbed.collect_new_node_crashes() + doubts_from(causes)
     bugs = (finding.sentence for finding in (*verdict.findings, *crashes.findings) if finding.kind == "crash")
-    gaps = tuple(testbed.limitation_messages()) if testbed.world == "simulated" else ()
+    gaps = tuple(map(str, causes)) if testbed.world == "simulated" else ()
     if reasons := tuple(reason for reason in (*bugs, *crashes.undecided) if reason not in gaps):
         return ConditionOutcome(Verdict(undecided=reasons))
     if certain is not None:

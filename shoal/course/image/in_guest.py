@@ -16,6 +16,7 @@ from shoal.course.image.teacher_command import TestCommand
 from shoal.course.lab import SubmittedImage
 from shoal.course.shell import VIRTUAL_S_MAX
 from shoal.guest.inside.device import GuestToHostConnection
+from shoal.scenario.results.gaps import doubts_from
 
 BUILD_LINES = 12
 """The end of a failed build's log, which has its error, goes into the grade."""
@@ -66,7 +67,7 @@ async def _build(guest: LabGuest, images: tuple[SubmittedImage, ...]) -> Built:
             if ended.code == 0:
                 continue
             await asyncio.sleep(CLEANUP_S)
-            crashes = guest.testbed.collect_new_node_crashes()
+            crashes = guest.testbed.collect_new_node_crashes() + doubts_from(guest.testbed.gaps())
             troubles = [*(finding.sentence for finding in crashes.findings), *crashes.undecided]
             how = f"has not ended within {VIRTUAL_S_MAX:g} s" if ended.code is None else "has failed"
             failure = f"the build of {image.dockerfile} {how}\nIts log ends:\n{ended.last_lines(BUILD_LINES)}"

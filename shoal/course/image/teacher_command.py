@@ -27,6 +27,7 @@ from shoal.course.lab import WHOLE_COMMAND
 from shoal.course.shell import describe_missing_tools
 from shoal.decoding import prepared
 from shoal.report.junit_cases import parse_junit
+from shoal.scenario.results.gaps import doubts_from
 
 PIPE, SUBMITTED = Path("/run/test-reports"), Path("/run/submitted-files.json")
 PYTEST_SETTINGS = ("pytest.toml", "pytest.ini", ".pytest.ini", "pyproject.toml", "tox.ini", "setup.cfg")
@@ -86,7 +87,7 @@ class TestCommand:
         for case in cases:
             if case.outcome == "failed":
                 case.message = "\n".join([case.message, *describe_deaths(_deaths_around(case, deaths))])
-        crashes = guest.testbed.collect_new_node_crashes()
+        crashes = guest.testbed.collect_new_node_crashes() + doubts_from(guest.testbed.gaps())
         gaps = await guest.met_gaps(with_kernel=bool(errors))
         lost = ["a report about a test is damaged"] if self._has_lost_report else []
         return TestsEnded(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import math
 from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
@@ -11,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from msgspec import structs
 
 from shoal.judge.verdict import Finding, Verdict
+from shoal.node.model.gaps import Gap
 from shoal.scenario.automatic import disturbances
 from shoal.scenario.automatic.crashes import check_no_crash, describe_abort, has_never_started
 from shoal.scenario.automatic.disturbances import ApiRequest, PlayedStep
@@ -165,12 +165,11 @@ class ProgramObserver:
 
     def _facts_from(self, output: ContainerOutput) -> Facts:
         if output.contacts_gap:  # a missing contact would turn an explained exit into a crash
-            self.testbed.limitation_messages()[output.contacts_gap] = None
-            self.parties.engine_limits[output.contacts_gap] = -math.inf
+            self.testbed.gaps().record(Gap("trouble", output.contacts_gap))
         for process in output.programs:
             if process.aborted:
                 reason = describe_abort(process.container, process.aborted)
-                self.parties.engine_limits.setdefault(reason, process.aborted_at - CLOCK_ERROR_S)
+                self.testbed.gaps().record(Gap("lacking", reason, since=process.aborted_at - CLOCK_ERROR_S))
         played = sorted(self.steps(), key=lambda pair: pair[1].began)
         steps = [(step, done) for step, done in played if not (done.problem or done.is_skipped)]
         timeline = tuple(structs.replace(step, at=Seconds(done.began)) for step, done in steps)

@@ -16,6 +16,7 @@ from shoal.scenario.checks.started import check_programs_started
 from shoal.scenario.checks.steps import check_steps
 from shoal.scenario.checks.traffic_limits import check_traffic_limits
 from shoal.scenario.checks.workloads import check_workloads
+from shoal.scenario.results.gaps import doubts_from
 from shoal.scenario.results.outcomes import SHOAL_IS_SOUND, CheckOutcome
 from shoal.scenario.results.workload_result import WorkloadResult
 
@@ -38,7 +39,7 @@ CHECKS: tuple[Check, ...] = (
     lambda run: [
         SHOAL_IS_SOUND.unchecked(f"{lapse}: {lapse.remedy}") for lapse in run.parties.lapses.values()
     ],
-    lambda run: map(SHOAL_IS_SOUND.unchecked, run.parties.ineffective_changes),
+    lambda run: [SHOAL_IS_SOUND.judged(doubts_from(run.parties.gaps()))],
     check_unsupported_faults,
     check_faults_had_effect,
     check_programs_started,

@@ -16,8 +16,10 @@ from msgspec.structs import replace
 
 from shoal.judge.by_model.replicas import STAY_APART
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
+from shoal.node.model.gaps import Gap, GapLog
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.results.fault_effects import FaultEffect
+from shoal.scenario.results.gaps import excuse
 from shoal.scenario.results.outcomes import CheckOutcome
 from shoal.scenario.results.workload_result import WorkloadResult
 
@@ -86,20 +88,17 @@ class FailureCauseClassifier:
     def __init__(
         self,
         named_invariants: Collection[str],
-        of_testbed: Callable[[], Collection[str]],
+        gaps: Callable[[], GapLog],
         *,
         tests_programs: bool,
     ) -> None:
-        self._of_testbed = of_testbed
+        self.gaps = gaps
+        """Returns the log of what Shoal has not done as it was asked."""
         self.troubles: list[InfrastructureSlowdown] = []
         self.tests_programs = tests_programs
         """Whether a user's program is under test. If not, Shoal's swarm is."""
         self.lapses: dict[str, InfrastructureSlowdown] = {}
         """The hosts that have lost their lease without a fault. Then the run cannot pass."""
-        self.ineffective_changes: dict[str, None] = {}
-        """The changes to a host's network that Shoal has not applied. With one, the run cannot pass."""
-        self.engine_limits: dict[str, float] = {}
-        """What the engine could not run or record, with the time from which that may explain findings."""
         self.describe_lateness: Callable[[], str] = str
         """Says how late Shoal has delivered delayed packets; "" if it was on time."""
         self._named = named_invariants
@@ -122,7 +121,7 @@ class FailureCauseClassifier:
         """Keep the ineffective changes of the nodes, because a node forgets them when it restarts."""
         for node in snapshot.nodes.values():
             for change in node.ineffective_changes:
-                self.ineffective_changes[f"on {node.name}, {change}"] = None
+                self.gaps().record(Gap("imitated", f"on {node.name}, {change}"))
 
     def is_troubled(self, since: float) -> bool:
         """Return whether Shoal or the machine has stalled or been slow after this time."""
@@ -210,11 +209,8 @@ class FailureCauseClassifier:
                 return discount(finding, f"{trouble}: {trouble.remedy}")
         if _MEASURES_SPEED.fullmatch(finding.cause) and (lateness := self.describe_lateness()):
             return discount(finding, lateness)
-        # A fatal signal also ends the simulation of its program, but is the cause and not the effect.
-        limits = [why for why, since in self.engine_limits.items() if since <= finding.at and not is_certain]
-        reasons = self._of_testbed() or self.ineffective_changes or limits
-        if finding.kind != "crash" and reasons:
-            return discount(finding, next(iter(reasons)))
+        if excused := excuse(self.gaps(), finding):
+            return excused
         if self._is_bug_of_shoal(finding):
             cause = "the trouble is Shoal's, not your system's; please report it"
             return DiscountedFinding(finding, cause, f"{cause}: {finding.sentence}")

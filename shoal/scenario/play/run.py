@@ -92,7 +92,7 @@ class Run:
         self.scenario, self.testbed, self.seed = scenario, testbed, seed
         self.parties = FailureCauseClassifier(
             scenario.invariants,
-            testbed.limitation_messages,
+            testbed.gaps,
             tests_programs=has_user_programs_under_test(scenario),
         )
         self.invariants = self._new_invariant_runner()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 
 from shoal.judge.verdict import DiscountedFinding, Finding, Verdict, discount, discount_findings
@@ -23,7 +24,16 @@ def excuse(gaps: Iterable[Gap], finding: Finding) -> DiscountedFinding | None:
     """Return the finding as discounted if one of the gaps may have caused it."""
     if finding.kind == "crash":  # a crash of Shoal's own node is never excused
         return None
+    is_fatal_signal = finding.kind == "exit" and finding.is_certain
     for gap in gaps:
+        # A fatal signal also ends the simulation of its program, but is the cause and not the effect.
+        if is_fatal_signal and math.isfinite(gap.since):
+            continue
         if gap.may_cause_failure and gap.since <= finding.at:
             return discount(finding, str(gap))
     return None
+
+
+def possible_cause(gaps: Iterable[Gap]) -> Gap | None:
+    """Return the first gap that could make a right program fail, for a failure that is no finding."""
+    return next((gap for gap in gaps if gap.may_cause_failure), None)

@@ -20,6 +20,7 @@ from shoal.node.disk_faults.crash_points import CrashPointSpec, DiskCallPattern
 from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.errors import NodeError, TimedOut
 from shoal.node.model.delays import DelayTotals
+from shoal.node.model.gaps import Gap, GapLog
 from shoal.node.topology import Topology
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.schema.crash_point import CrashPoint
@@ -324,11 +325,8 @@ class Testbed(HostController, Protocol):
     def load(self) -> float:
         """Return the machine's load, as runnable threads per CPU core. On virtual time, it is always 0."""
 
-    def limitation_messages(self) -> dict[str, None]:
-        """Return the messages about Shoal's own limitations in this run, such as timeouts and stub programs.
-
-        The collection is shared, and callers may add messages to it.
-        """
+    def gaps(self) -> GapLog:
+        """Return the log of what Shoal has not done as it was asked in this run. Callers may add to it."""
 
     def collect_new_node_crashes(self) -> Verdict:
         """Return the crashes in the nodes' own code that have occurred since this method was last called."""
@@ -350,5 +348,5 @@ def describe_error_and_record_timeout(error: NodeError, testbed: Testbed) -> str
     it.
     """
     if isinstance(error, TimedOut):
-        testbed.limitation_messages()[f"{error}: {timeouts.REMEDY}"] = None
+        testbed.gaps().record(Gap("trouble", str(error), timeouts.REMEDY))
     return str(error)

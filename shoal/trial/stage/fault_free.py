@@ -8,6 +8,7 @@ from functools import partial
 
 from shoal.cluster.calls.entries import Link, is_troubled
 from shoal.node.chaos.durations import span
+from shoal.scenario.results.gaps import possible_cause
 from shoal.scenario.results.output_excerpt import mask_numbers_and_ids
 from shoal.trial.evidence.background import links_with_sessions
 from shoal.trial.evidence.baseline import FaultFreeBaseline, Tests
@@ -58,8 +59,8 @@ async def wait_until_tests_pass(
                 f"the tests fail without a fault: {attempt.problem}. They got {span(options.start_limit_s)} "
                 f"to pass, which is {START_FACTOR} times --settle"
             )
-            if limitation := next(iter(stage.run.testbed.limitation_messages()), None):
-                reason += f". The project may be right, because {limitation}"
+            if gap := possible_cause(stage.run.testbed.gaps()):
+                reason += f". The project may be right, because {gap}"
             raise ExperimentsStopped(
                 reason,
                 attempt.output,

@@ -15,7 +15,7 @@ def typed(command: str, **who: object) -> tuple[str, str]:
     found = []
 
     async def scenario(world):
-        found.append((await shell(world, "bridge", command, **who), "\n".join(world.stub_gaps.reasons)))
+        found.append((await shell(world, "bridge", command, **who), "\n".join(map(str, world.log.gaps))))
 
     play(scenario, nodes=1, swarm=False)
     return found[0]

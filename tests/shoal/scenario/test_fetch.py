@@ -8,6 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 import shoal
+from shoal.node.model.gaps import GapLog
 from shoal.report.summary import summary
 from shoal.scenario.checks.traffic_limits import judge_error_rate_and_latency
 from shoal.scenario.docker.http_exchange import WrongResponse, check_response
@@ -141,7 +142,7 @@ def test_a_limit_blames_the_user_only_for_what_is_certain():
     samples = [Sample(traffic=0, at=at, took_s=0.01 if at % 5 else 0.1, ok=True) for at in range(100)]
 
     def word(busy_s=0, **fields):
-        parties = FailureCauseClassifier((), tuple, tests_programs=True)
+        parties = FailureCauseClassifier((), GapLog, tests_programs=True)
         parties.record_slowdown(
             InfrastructureSlowdown(0, busy_s, "the machine was busy", "try again", is_load=True)
         )

@@ -7,6 +7,7 @@ import json
 import pytest
 
 import shoal
+from shoal.node.model.gaps import GapLog
 from shoal.report.summary import summary
 from shoal.scenario.checks.traffic_limits import judge_error_rate_and_latency
 from shoal.scenario.docker.commands import ContainerCommandRunner
@@ -66,7 +67,7 @@ def test_a_latency_that_a_late_host_can_explain_is_undecided(wait_s, word):
     (spec,) = parse(PAIR + "traffic: [{from: client, to: web, latency: {p50: 50ms}}]\nlasts: 1s").traffic
     samples = [Sample(traffic=0, at=0, took_s=0.1, ok=True)]
     finished = traffic.FinishedTrafficSamples(spec, samples, waits_s=[wait_s])
-    parties = FailureCauseClassifier((), tuple, tests_programs=True)
+    parties = FailureCauseClassifier((), GapLog, tests_programs=True)
     assert judge_error_rate_and_latency(finished, parties).word == word
 
 

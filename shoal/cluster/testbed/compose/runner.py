@@ -48,6 +48,7 @@ from shoal.scenario.compose.service_facts import COMPLETED, ServiceFacts
 from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.docker.set_up import StartProject
+from shoal.scenario.results.gaps import possible_cause
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.failure_facts import FailureFacts
 from shoal.scenario.worlds.testbed import Unsupported, request_failure
@@ -216,9 +217,8 @@ class ComposeProjectRunner:
         try:
             yield
         except ProjectStartFailed as error:
-            self._testbed.crash_logs.scan_new_lines()
-            if troubles := self._testbed.crash_logs.troubles:  # the project may be right
-                raise Unsupported(next(iter(troubles))) from None
+            if gap := possible_cause(self._testbed.gaps()):  # the project may be right
+                raise Unsupported(str(gap)) from None
             if self._ownerless_copies:
                 raise Unsupported(f"{error}. The cause may be that {self._ownerless_copies[0]}") from None
             raise
@@ -282,9 +282,9 @@ class ComposeProjectRunner:
         logs.scan_new_lines()
         if logs.stand_ins and ok(answer := await docker.send_container_request(name, "GET", "/json")):
             shown = json.loads(answer.text)
-            reason = logs.stand_ins.get((node, str(parse_image_reference(shown["Config"]["Image"]))))
-            if reason and shown["Image"] in catalogue.built_in_image_records():
-                raise Unsupported(reason)
+            gap = logs.stand_ins.get((node, str(parse_image_reference(shown["Config"]["Image"]))))
+            if gap and shown["Image"] in catalogue.built_in_image_records():
+                raise Unsupported(str(gap))
 
     async def _warn_if_subnets_overlap_gwbridge(self, node: str) -> None:
         """Warn if a subnet of the Compose project overlaps the node's docker_gwbridge network.

@@ -9,6 +9,7 @@ import pytest
 from msgspec import structs
 
 from shoal.judge.verdict import Finding, Line, Verdict
+from shoal.node.model.gaps import GapLog
 from shoal.scenario.checks import assertions, idle_faults, started
 from shoal.scenario.checks.steps import check_steps
 from shoal.scenario.checks.table import run_checks
@@ -40,7 +41,7 @@ def record(*programs, lines=(), gaps=(), marks="", workloads=(), **keys):
         "parties": SimpleNamespace(
             troubles=[],
             lapses={},
-            ineffective_changes={},
+            gaps=GapLog,
             tests_programs=True,
             attribute_blame=lambda verdict: verdict,
         ),

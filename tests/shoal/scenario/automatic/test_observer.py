@@ -8,6 +8,7 @@ import pytest
 from msgspec import structs
 
 from shoal.judge.verdict import Finding
+from shoal.node.model.gaps import Gap, GapLog
 from shoal.scenario.automatic.disturbances import ApiRequest
 from shoal.scenario.automatic.observer import ProgramObserver, ScriptRecord
 from shoal.scenario.faults.record import Fault
@@ -69,7 +70,6 @@ def observer(marks="", spec=FETCH, steps=(), faults=(), troubles=(), **script):
         parties=SimpleNamespace(
             tests_programs=True,
             troubles=troubles,
-            engine_limits={},
             attribute_outcomes=lambda found, **_: list(found),
         ),
         say=[].append,
@@ -238,12 +238,12 @@ def test_a_failed_start_counts_unless_the_script_has_seen_it():
 
 
 def test_gaps_in_the_record_are_no_pass():
-    subject, limitations = observer(), {}
-    subject.testbed.limitation_messages = lambda: limitations
+    subject, recorded = observer(), GapLog()
+    subject.testbed.gaps = lambda: recorded
     gaps = ContainerLogGap("", "too many"), ContainerLogGap("web", "too long")
     found = subject.outcomes(output(gaps=gaps, contacts_gap="full"))
     assert [one.detail for one in found if one.state == "unchecked"] == [str(gaps[0])]
-    assert list(limitations) == list(subject.parties.engine_limits) == ["full"]
+    assert list(recorded) == [Gap("trouble", "full")]
 
 
 @pytest.mark.parametrize(
