@@ -90,6 +90,13 @@ def python_interpreter_option(command: Command) -> Command:
     )(command)
 
 
+def allow_local_option(command: Command) -> Command:
+    """Add the option --allow-local to a command that plays a scenario on virtual time."""
+    return click.option(
+        "--allow-local", is_flag=True, help="Let the scenario's settings act on this machine."
+    )(command)
+
+
 def local_images_option(command: Command) -> Command:
     """Add the option --no-local-images."""
     return click.option(

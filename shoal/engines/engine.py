@@ -40,6 +40,7 @@ class EngineOptions:
     guest: bool = False
     python: Mapping[str, str] = field(default_factory=dict)
     """The node setting that the option --python adds: the interpreter's path, under the key "python"."""
+    allow_local: bool = False
     without: Sequence[str] = ()
     accept: Sequence[str] = ()
     replay: str = ""
@@ -75,7 +76,8 @@ class Engine(ABC):
 
     def shell_command_for(self, file: Path) -> str:
         """Return the shell command that plays a scenario file with this engine's options."""
-        return " --accept ".join([sim_command_for(file, self.options.python), *self.options.accept])
+        command = sim_command_for(file, self.options.python, allow_local=self.options.allow_local)
+        return " --accept ".join([command, *self.options.accept])
 
     def replay_command(self, file: Path, result: Result) -> str:
         """Return the command that repeats a run."""
@@ -169,7 +171,7 @@ class Engine(ABC):
         """
 
 
-def sim_command_for(file: Path, python: Mapping[str, str]) -> str:
+def sim_command_for(file: Path, python: Mapping[str, str], *, allow_local: bool) -> str:
     """Return the `shoal sim` command for a scenario file, with --python if an interpreter was chosen."""
     words = ["sim", str(file)]
     if python:
@@ -177,4 +179,6 @@ def sim_command_for(file: Path, python: Mapping[str, str]) -> str:
         if path.parent.parent.is_relative_to(Path.cwd()):  # so the command also works in another clone
             path = path.relative_to(Path.cwd())
         words += ["--python", str(path)]
+    if allow_local:
+        words.append("--allow-local")
     return suggested_command(shlex.join(words))

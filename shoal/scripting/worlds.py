@@ -247,12 +247,15 @@ def _yield_swarm_then_check_verdict(
         raise successful_exit
 
 
-def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool = False) -> Result:
+def play(
+    scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool = False, allow_local: bool = False
+) -> Result:
     """Play a scenario file on virtual time or, with ``live``, on a live cluster of its own.
 
     On virtual time, a scenario with real programs runs in the guest kernel; ``guest`` forces that for any
-    scenario. ``seed`` determines the random faults of `chaos`, also on a live cluster. Raises ScenarioError
-    if the file is invalid. The verdict of the result is passed, failed or undecided:
+    scenario. ``seed`` determines the random faults of `chaos`, also on a live cluster. ``allow_local`` lets
+    the scenario's settings and commands act on this machine. Raises ScenarioError if the file is invalid.
+    The verdict of the result is passed, failed or undecided:
 
     >>> play("examples/partition.yaml", seed=3).verdict.word
     'passed'
@@ -260,20 +263,23 @@ def play(scenario: str | Path, seed: int = 0, *, live: bool = False, guest: bool
     if live and guest:
         raise ValueError("a run is either live or in the guest kernel: leave out one of the two")
     if live:
-        read = load(Path(scenario), read_model=read_model)
+        read = load(Path(scenario), allow_local=allow_local, read_model=read_model)
         ScriptWarner(read.settings).look_at(read)
         if read.finding is None:
             return play_past_accepted_failures(
-                lambda variant: play_live(variant, seed=seed, local_images=True), read
+                lambda variant: play_live(variant, seed=seed, allow_local=allow_local, local_images=True),
+                read,
             )
         from shoal.trial.entry import play_finding  # other scenarios start without it
 
-        return play_finding(read, local_images=True)
-    read, choice = load_scenario_and_choose_engine(Path(scenario), guest=guest)
+        return play_finding(read, allow_local=allow_local, local_images=True)
+    read, choice = load_scenario_and_choose_engine(Path(scenario), guest=guest, allow_local=allow_local)
     require_engine(read, choice, f"shoal.play({str(scenario)!r}, live=True)")
     ScriptWarner(read.settings).look_at(read)
     if choice.is_guest:
-        with closing(create_engine(Path(scenario), EngineOptions(guest=guest), choice)) as engine:
+        with closing(
+            create_engine(Path(scenario), EngineOptions(guest=guest, allow_local=allow_local), choice)
+        ) as engine:
             result = engine.play_scenario(read, seed, None)
             result = engine.explain_failure(with_detour(read, result.detour), result, has_pages=False)
     else:

@@ -38,7 +38,9 @@ FUSE_DEVICE = "/dev/fuse"
 )
 @add_seed_search_options
 @accept_option
-@click.option("--allow-local", is_flag=True, help="Let the scenario run commands on this machine.")
+@click.option(
+    "--allow-local", is_flag=True, help="Let the scenario's commands and settings act on this machine."
+)
 @python_interpreter_option
 @local_images_option
 @add_result_options
@@ -82,7 +84,8 @@ def command(
             if isinstance(derived := _derive_scenario(file, name or "", writer, python, options), int):
                 return derived
             file = derived
-        scenario = with_accepted_ids(load(file, read_model=read_model), options["accept"])
+        scenario = load(file, allow_local=options["allow_local"], read_model=read_model)
+        scenario = with_accepted_ids(scenario, options["accept"])
         scenario = structs.replace(scenario, settings={**scenario.settings, **python})
         warn_in_command(scenario, file, name)
         if not writer.as_json:

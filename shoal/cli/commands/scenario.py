@@ -33,7 +33,7 @@ def command() -> None:
 def check(files: tuple[Path, ...], as_json: bool) -> int:
     """Validate scenario files, and report each error with its line and column.
 
-    Also list the settings that act on this machine, such as those that start a program or write a file.
+    Also list the settings that need --allow-local, such as those that start a program or write a file.
     Suggest a ready client for each server that has one.
     """
     from shoal.scenario.files.load import ScenarioError
@@ -70,14 +70,14 @@ def _load_for_check(file: Path) -> tuple[Scenario, list[str]]:
     from shoal.scenario.worlds.testbed import Unsupported
 
     try:
-        scenario, positions = read_file(file, quiet=True, read_model=read_model)
+        scenario, positions = read_file(file, quiet=True, allow_local=True, read_model=read_model)
         scenario = resolve_references(scenario, positions, file, read_model=read_model)
         project = read_project_with_default_variables(scenario, read_model) if scenario.compose else None
     except InvalidComposeProject as error:
         raise ScenarioError(f"{file}: {error}") from None
     except Unsupported as error:  # Compose is missing, or a variable that the caller of a run sets
         click.echo(f"{file}: its project is not checked: {error}", err=True)
-        scenario, positions = read_file(file, quiet=True)
+        scenario, positions = read_file(file, quiet=True, allow_local=True)
         scenario, project = resolve_references(scenario, positions, file), None
     return scenario, list(ready_client_suggestions(scenario, project))
 

@@ -11,6 +11,7 @@ import click
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.exit_codes import report_error
 from shoal.cli.output import (
+    allow_local_option,
     dask_options,
     local_images_option,
     python_interpreter_option,
@@ -93,6 +94,7 @@ REQUIRES = {
 @click.option(
     "--name", type=CLUSTER, help="Take the container images from this running cluster (guest kernel only)."
 )
+@allow_local_option
 @python_interpreter_option
 @local_images_option
 @dask_options
@@ -208,8 +210,10 @@ def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scen
         traces=bool(options["trace"]),
         has_cluster=bool(options["name"]),
         local_images=not options["no_local_images"],
+        allow_local=options["allow_local"],
     )
-    live = suggested_command(f"play {shlex.quote(str(file))}", options["name"] or None)
+    allowance = " --allow-local" if options["allow_local"] else ""
+    live = suggested_command(f"play {shlex.quote(str(file))}{allowance}", options["name"] or None)
     require_engine(scenario, choice, f'"{live}"')
     scenario = replace(scenario, settings={**scenario.settings, **options["python"]})
     scenario = with_accepted_ids(scenario, options["accept"])
@@ -225,6 +229,7 @@ def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scen
     engine_options = EngineOptions(
         guest=options["guest"],
         python=options["python"],
+        allow_local=options["allow_local"],
         without=options["without"],
         accept=options["accept"],
         replay=options["replay"] or "",

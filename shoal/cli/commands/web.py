@@ -9,7 +9,13 @@ from typing import Any
 import click
 
 from shoal.cli.exit_codes import report_error
-from shoal.cli.output import json_option, name_option, print_json, python_interpreter_option
+from shoal.cli.output import (
+    allow_local_option,
+    json_option,
+    name_option,
+    print_json,
+    python_interpreter_option,
+)
 
 
 @click.command()
@@ -26,6 +32,7 @@ from shoal.cli.output import json_option, name_option, print_json, python_interp
     help="Listen on all addresses, so that Docker can publish the port at 127.0.0.1.",
 )
 @click.option("--seed", type=click.IntRange(min=0), help="With FILE: the seed of the run.  [default: 0]")
+@allow_local_option
 @python_interpreter_option
 @name_option
 @json_option
@@ -54,18 +61,19 @@ def command(file: Path | None, seed: int | None, python: dict[str, str], name: s
     from shoal.web.sources import ClusterPageSource, PageDataSource, SimulationPageSource
 
     if file is None:
-        if seed is not None or python:
-            raise click.UsageError("--seed and --python are for a scenario: name its file")
+        if seed is not None or python or options["allow_local"]:
+            raise click.UsageError("--seed, --python and --allow-local are for a scenario: name its file")
         source: PageDataSource = ClusterPageSource(name)
     else:
         try:
-            scenario = generate_scenario_for_seed(load(file, simulated=True), seed or 0)
+            scenario = generate_scenario_for_seed(
+                load(file, simulated=True, allow_local=options["allow_local"]), seed or 0
+            )
             click.echo(f"{scenario.title}: playing it ...", err=True)
             scenario = replace(scenario, settings=scenario.settings | python)
             warn_in_command(scenario, file)
-            source = SimulationPageSource(
-                scenario, seed or 0, f"{sim_command_for(file, python)} --seed {seed or 0}"
-            )
+            again = sim_command_for(file, python, allow_local=options["allow_local"])
+            source = SimulationPageSource(scenario, seed or 0, f"{again} --seed {seed or 0}")
         except (ScenarioError, ConfigError, NodeError) as error:
             return report_error(error)
     address = "0.0.0.0" if options["in_container"] else "127.0.0.1"  # noqa: S104 - the user's choice

@@ -31,7 +31,7 @@ from shoal.scenario.compose.replicas import expand_replica_patterns
 from shoal.scenario.files.compose_files import FILE_BYTES_MAX, has_keys_of_compose_file
 from shoal.scenario.files.examples import example_hint
 from shoal.scenario.files.load_errors import explain_validation_error
-from shoal.scenario.files.node_settings import announce_settings
+from shoal.scenario.files.node_settings import announce_settings, local_settings
 from shoal.scenario.files.paths import map_compose_file_paths, with_absolute_folders
 from shoal.scenario.files.projects import ReadModel, project_problems, read_project_with_default_variables
 from shoal.scenario.files.secret_references import with_secret_values
@@ -74,23 +74,26 @@ class ScenarioError(Exception):
     """A scenario file has an error. The text has the file, line, column and reason."""
 
 
-def load(path: Path, *, simulated: bool = False, read_model: ReadModel | None = None) -> Scenario:
+def load(
+    path: Path, *, simulated: bool = False, allow_local: bool = False, read_model: ReadModel | None = None
+) -> Scenario:
     """Read and validate a scenario file. Raises ScenarioError.
 
     With ``simulated``, features that the simulator does not support are errors. ``read_model`` is the
-    function that parses the scenario's Compose file.
+    function that parses the scenario's Compose file. ``read_file`` explains ``allow_local``.
     """
-    scenario, positions = read_file(path, read_model=read_model)
+    scenario, positions = read_file(path, allow_local=allow_local, read_model=read_model)
     return resolve_references(scenario, positions, path, simulated=simulated, read_model=read_model)
 
 
 def read_file(
-    path: Path, *, quiet: bool = False, read_model: ReadModel | None = None
+    path: Path, *, quiet: bool = False, allow_local: bool = False, read_model: ReadModel | None = None
 ) -> tuple[Scenario, Positions]:
     """Read a scenario file, and its Compose project only if it refers to secrets. Raises ScenarioError.
 
-    Unless ``quiet`` is set, the settings that act on this machine or are overruled are named on stderr. Every
-    front end reads its file here, so none can start a run without that.
+    A setting that acts on this machine is an error without ``allow_local``. Every front end reads its file
+    here, so none can start a run without that check. Unless ``quiet`` is set, the allowed and the overruled
+    settings are named on stderr.
     """
     value, positions = parse_yaml(read_text(path), str(path))
     if isinstance(value, dict) and has_keys_of_compose_file(value):
@@ -112,9 +115,23 @@ def read_file(
     known_secrets.add_public_names(
         [*scenario.containers, *scenario.services, *scenario.networks, *scenario.sites]
     )
+    if not allow_local:
+        raise_first_problem(_local_setting_problems(scenario), str(path), positions)
     if not quiet:
         announce_settings(str(path), scenario.settings)
     return scenario, positions
+
+
+def _local_setting_problems(scenario: Scenario) -> Iterator[Problem]:
+    for notice in local_settings(scenario.settings):
+        # Without the value, which could be long enough to push the advice out of the message.
+        yield (
+            ("settings", notice.name),
+            (
+                f"the setting {notice.name} {notice.effect}. If you trust this file, "
+                "add --allow-local to the command, or allow_local=True to shoal.play()"
+            ),
+        )
 
 
 def read_text(path: Path) -> str:

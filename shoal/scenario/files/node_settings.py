@@ -80,6 +80,11 @@ def setting_notices(settings: Mapping[str, str]) -> list[SettingNotice]:
     return notices
 
 
+def local_settings(settings: Mapping[str, str]) -> list[SettingNotice]:
+    """Return the notices of the settings that would act on this machine, and so need --allow-local."""
+    return [notice for notice in setting_notices(settings) if not notice.is_overruled]
+
+
 def announce_settings(source: str, settings: Mapping[str, str]) -> None:
     """Print the notices for the settings of ``source``, such as a file, to stderr."""
     for notice in setting_notices(settings):

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from shoal.advice.suggestions import suggested_command
 from shoal.masking.known import REFERENCE, known_secrets
+from shoal.scenario.files.node_settings import local_settings
 from shoal.scenario.schema.model import Scenario, is_local_exec_step
 from shoal.scenario.schema.saved_finding import ANY_FAILURE, SavedFinding
 from shoal.trial.judge.ids import broad_id
@@ -83,7 +84,8 @@ class FindingFiles:
             return {}
         referenced = os.environ.keys() & {reference["name"] for reference in REFERENCE.finditer(text)}
         assignments = sorted({*self.assignments, *map(known_secrets.shell_assignment, referenced)})
-        flags = " --allow-local" if any(map(is_local_exec_step, scenario.timeline)) else ""
+        is_local = any(map(is_local_exec_step, scenario.timeline)) or local_settings(scenario.settings)
+        flags = " --allow-local" if is_local else ""
         if not self.local_images:
             flags += " --no-local-images"
         play = suggested_command(f"play {shlex.quote(str(file))}{flags}")

@@ -129,7 +129,7 @@ def test_shoal_in_the_users_environment_says_nothing(project, monkeypatch):
 
 def warning_for(project, capsys, scenario):
     (file := project / "s.yaml").write_text(json.dumps(scenario))
-    read = load(file)
+    read = load(file, allow_local=True)
     capsys.readouterr()
     python_warning.warn_in_command(read, file)
     return capsys.readouterr().err

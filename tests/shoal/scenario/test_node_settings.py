@@ -6,10 +6,12 @@ import pytest
 from click.testing import CliRunner
 
 import shoal
+from shoal.cli.commands import play, sim, web
 from shoal.cli.commands.scenario import check
 from shoal.cluster.layout import ClusterOptions, build_node_entries
 from shoal.course.loading.load import LabFile, find, load
 from shoal.node import config
+from shoal.scenario.files.load import ScenarioError
 
 WITHOUT_EFFECT = {
     *("name", "cluster", "role", "seed", "join_token", "log_format", "log_level"),
@@ -66,8 +68,33 @@ def test_check_lists_the_settings_that_a_run_names(tmp_path, capsys):
     (entry,) = json.loads(CliRunner().invoke(check, [str(file), "--json"]).stdout)
     overruled = {notice["name"]: notice["is_overruled"] for notice in entry["settings"]}
     assert overruled == {"python": False, "log_file": False, "internet": True}
-    shoal.play(file)
+    shoal.play(file, allow_local=True)
     assert capsys.readouterr().err.splitlines() == listed
+
+
+@pytest.mark.parametrize("name", sorted(set(config.NodeConfig.__struct_fields__) - WITHOUT_EFFECT))
+def test_no_front_end_plays_a_setting_that_acts_on_this_machine(name, tmp_path):
+    file = tmp_path / "s.yaml"
+    file.write_text(f'nodes: 1\nsettings: {{{name}: "http://localhost:1"}}')
+    for command in (play.command, sim.command, web.command):
+        done = CliRunner().invoke(command, [str(file)], standalone_mode=False)
+        assert done.return_value == 2
+        assert f"line 2, column 12: the setting {name} " in done.stderr
+        assert "--allow-local" in done.stderr
+    for live in (False, True):
+        with pytest.raises(ScenarioError, match="allow_local=True"):
+            shoal.play(file, live=live)
+
+
+def test_the_command_that_replays_a_run_keeps_the_allowance(tmp_path):
+    file = tmp_path / "s.yaml"
+    file.write_text(
+        "nodes: 1\nsettings: {host_ports: '[1]'}\ncontainers: {app: {on: node-1}}\n"
+        "timeline: [{at: 1s, do: exec, container: app, command: ['false']}]"
+    )
+    done = CliRunner().invoke(sim.command, [str(file), "--allow-local"], standalone_mode=False)
+    assert done.return_value == 1
+    assert f"sim {file} --allow-local --seed 0" in done.stdout
 
 
 def test_a_lab_names_its_settings_once(capsys):
