@@ -21,6 +21,7 @@ from typing import Annotated, Any, get_args, get_origin
 import msgspec
 
 from shoal.decoding import prepared
+from shoal.masking.written import without_written_secrets
 
 AUTO = "auto"
 """Stands for a value that depends on where the node runs (node/edge/sockets/address_discovery.py)."""
@@ -221,7 +222,7 @@ def _describe_type(kind: Any) -> str:
 
 
 def _format_value(value: object) -> str:
-    text = json.dumps(value, default=str, ensure_ascii=False)
+    text = without_written_secrets(json.dumps(value, default=str, ensure_ascii=False))
     return text if len(text) <= VALUE_LENGTH_MAX else f"{text[:VALUE_LENGTH_MAX]}..."
 
 

@@ -17,6 +17,7 @@ from typing import NamedTuple
 from shoal.masking.matcher import ENCODINGS, SecretMatch, SecretMatcher
 from shoal.masking.rules import Source, is_plainly_harmless, secret_texts
 from shoal.masking.vocabulary import is_ordinary_phrase
+from shoal.masking.written import written_secrets
 
 REFERENCE = re.compile(
     r"<secret:(?P<name>[^\s<>,]+)(?:,part=(?P<part>\d{1,9}))?(?:,as=(?P<encoding>[\w-]+))?"
@@ -64,11 +65,19 @@ class KnownSecrets:
                 self._variables[name], self._cached_matcher = new, None
 
     def add_environment(self, arguments: Iterable[str] = ()) -> None:
-        """Learn the environment. ``arguments`` is a command into which the shell may have put variables."""
-        command = "\0".join(arguments)
+        """Learn the environment, and the secrets in ``arguments``, a command that the user has typed."""
+        command = " ".join(arguments)
         self.add_variables(os.environ, Source.AMBIENT)
         used = {name: value for name, value in os.environ.items() if value in command}
         self.add_variables(used, Source.PASSED_IN)
+        for name, value in written_secrets(command).items():
+            if self.mask_text(value) == value:  # otherwise the shell has put a variable there
+                self.add_variables({f"COMMAND_{name}": value}, Source.AMBIENT)
+
+    def add_written_secrets(self, origin: str, text: str) -> None:
+        """Learn the secrets in a command or a configuration file. Their names begin with ``origin``."""
+        named = {f"{origin}/{name}": value for name, value in written_secrets(text).items()}
+        self.add_variables(named, Source.AMBIENT)
 
     def add_public_names(self, names: Iterable[str]) -> None:
         """Learn names that a report needs, such as those of services, even if a password equals a name."""

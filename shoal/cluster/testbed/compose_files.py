@@ -18,6 +18,7 @@ import yaml
 
 from shoal.cluster.live import compose_binary
 from shoal.cluster.testbed.env_file import env_file_options, env_files_in, utf8_env_files
+from shoal.masking.written import safe_to_show
 from shoal.node.text import decode_text
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.testbed import Unsupported
@@ -116,6 +117,11 @@ def run_compose_config(
         return run_command(*command, cwd=location.working_folder, env=environment)
 
 
+def describe_compose_error(stderr: str, written: str) -> str:
+    """Return why `docker compose config` has failed on files with the text ``written``, without secrets."""
+    return last_line(safe_to_show(stderr, written))
+
+
 def read_env_files(files: Sequence[Path], variables: Mapping[str, str]) -> dict[str, str]:
     """Have Compose parse those env files that exist, and return their values. Raises Unsupported.
 
@@ -130,7 +136,8 @@ def read_env_files(files: Sequence[Path], variables: Mapping[str, str]) -> dict[
         probe = json.dumps({"name": "probe", "services": {"probe": service}})
         done = run_command(*command, "--format", "json", input=probe)
     if done.returncode:
-        raise Unsupported(f"Compose cannot read {', '.join(map(str, existing))}: {last_line(done.stderr)}")
+        reason = describe_compose_error(done.stderr, "")
+        raise Unsupported(f"Compose cannot read {', '.join(map(str, existing))}: {reason}")
     values = json.loads(done.stdout)["services"].get("probe", {}).get("environment", {})
     return {name: value.replace("$$", "$") for name, value in values.items() if value is not None}
 

@@ -215,11 +215,58 @@ def test_a_script_and_pytest(user):
     )
 
 
-@pytest.mark.parametrize("line", ['PASSWORD="{}', "PASSWORD=a$b{}"])
-def test_a_typo_in_an_env_file(user, line):
-    user.write(".env", line.format(user.environment.pop("DB_PASSWORD")))
+@pytest.mark.parametrize("file", [".env", "web.env"])
+@pytest.mark.parametrize(
+    "line", ['PASSWORD="{}', "PASSWORD='{}\nNEXT=1", "PASSWORD=a$b{}", "PASSWORD=${{{}", "A B!={}", "{}!"]
+)
+def test_a_typo_in_an_env_file(user, file, line):
+    user.write("web.env", "")
+    user.write(file, line.format(user.environment.pop("DB_PASSWORD")))
+    user.write("compose.yaml", {"services": {"web": {"image": "busybox", "env_file": "web.env"}}})
+    user.write("s.yaml", {"compose": "."})
+    user.run("shoal", "scenario", "check", "s.yaml", codes=(0, 2))
+    if "$" not in line:
+        assert "line 1" in user.run("shoal", "play", "s.yaml", codes=(2,)).replace("line 2", "line 1")
+
+
+@pytest.mark.parametrize("value", ["a${{{}", "*{}", "a$b{}"])
+def test_a_typo_in_a_password_of_a_compose_file(user, value):
+    written = value.format(user.environment.pop("DB_PASSWORD"))
+    user.write("compose.yaml", f"services:\n web:\n  image: busybox\n  environment:\n   PASSWORD: {written}")
+    assert "<secret" in user.run("shoal", "try", "--service", "absent", "--", "true", codes=(2,))
+
+
+@pytest.mark.parametrize("setting", ["registry_mirror=ftp://me:{}@x", "container_environment=TOKEN={}"])
+def test_a_wrong_setting(user, setting):
+    written = setting.format(user.environment.pop("DB_PASSWORD"))
+    assert "<secret>" in user.run("shoal", "up", "--set", written, codes=(1, 2))
+
+
+@pytest.mark.parametrize(
+    ("keys", "content"),
+    [
+        ({"command": "redis-server --requirepass CANARY"}, ""),
+        ({"healthcheck": {"test": "psql postgres://app:CANARY@db/shop"}}, ""),
+        ({"volumes": ["./conf/app.conf:/app.conf"]}, "port 6379\nrequirepass CANARY\n"),
+        ({"volumes": ["./conf:/conf"]}, '{"db": {"password": "CANARY"}}'),
+        ({"volumes": [".:/app"]}, "CREATE USER app WITH PASSWORD 'CANARY';"),
+    ],
+)
+def test_secrets_in_commands_and_mounted_files(user, keys, content):
+    canary = user.environment.pop("DB_PASSWORD")
+    (user.folder / "conf").mkdir()
+    user.write("conf/app.conf", content.replace("CANARY", canary))
+    project = json.dumps({"services": {"web": {"image": "busybox", **keys}}})
+    user.write("compose.yaml", project.replace("CANARY", canary))
+    user.write("s.yaml", {"title": canary, "compose": "."})
+    assert "s.yaml: <secret:web/" in user.run("shoal", "scenario", "check", "s.yaml", codes=(0,))
+
+
+def test_a_secret_that_is_typed_into_the_command(user):
+    canary = user.environment.pop("DB_PASSWORD")
     user.write("compose.yaml", {"services": {"web": {"image": "busybox"}}})
-    assert "<secret:.env/PASSWORD>" in user.run("shoal", "try", "--service", "absent", codes=(2,))
+    printed = user.run("shoal", "try", "--", f"./absent --token {canary}", codes=(2,))
+    assert "<secret:COMMAND_TOKEN>" in printed
 
 
 def test_references_come_from_the_whole_project_and_fit_any_key(user):

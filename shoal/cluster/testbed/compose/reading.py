@@ -19,13 +19,14 @@ from shoal.cluster.testbed.compose.warnings import (
 from shoal.cluster.testbed.compose_files import (
     COMPOSE_VARIABLES,
     compose_command,
+    describe_compose_error,
     locate_project,
     run_compose_config,
 )
 from shoal.cluster.testbed.images.builds import with_prebuilt_images
 from shoal.masking.known import known_secrets
+from shoal.masking.written import safe_to_show
 from shoal.scenario.compose.idle import ALL_PROFILES
-from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.testbed import Unsupported
 
 VARIABLE = re.compile(r"\$\$|\$\{?(\w+)")
@@ -61,13 +62,14 @@ def read_model(
     paths = _as_paths(file)
     secrets.learn_unparsed_env_files(paths)
     done, named = run_compose_config(paths, variables=variables), ", ".join(map(str, paths))
+    written = locate_project(paths).read_compose_files()
     if done.returncode:
         depends_on_caller = "required variable" in done.stderr or "env file" in done.stderr
         error = Unsupported if depends_on_caller else InvalidComposeProject
-        raise error(f"Compose cannot read {named}: {last_line(done.stderr)}")
+        raise error(f"Compose cannot read {named}: {describe_compose_error(done.stderr, written)}")
     for warning in parse_compose_warnings(done.stderr):
         if ": deploy." not in warning:  # Shoal honors some of these keys, and warns of the rest itself
-            warn(warning)
+            warn(safe_to_show(warning, written))
     if (model := _parse_compose_config(done)) is None:
         raise Unsupported(
             f"{' '.join(compose_command())} config prints no project in JSON for {named}. "

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import os
 import re
@@ -20,6 +21,12 @@ from shoal.masking.rules import Source
 from shoal.scenario.worlds.testbed import Unsupported
 
 SECRET_FILE_BYTES_MAX = 64 << 10
+MOUNTED_FILES_MAX = 200
+"""How many configuration files are read of a mounted folder."""
+CONFIGURATION_SUFFIXES = (
+    ".acl", ".cfg", ".cnf", ".conf", ".config", ".env", ".ini", ".json", ".properties", ".sql", ".toml",
+    ".yaml", ".yml",
+)  # fmt: skip
 _NAME_OF_A_NAME = re.compile(r"(.*_|PG)?(USER|USERNAME|DB|DATABASE|HOST)")
 _IDENTIFIER = re.compile(r"[a-z][a-z_.]*")
 _ASSIGNMENT = re.compile(r"""^(?:export +)?(\w+) *= *["']?([^\s"']+)""", re.MULTILINE)
@@ -87,6 +94,51 @@ def learn_project_secrets(
         # A value that is not in the Compose file has come from an `env_file`, or from other variables.
         source = Source.AMBIENT if value in written else Source.PASSED_IN
         known_secrets.add_variables({f"{service}/{name}": value.replace("$$", "$")}, source)
+    for origin, text in _commands_and_mounted_files(model):
+        known_secrets.add_written_secrets(origin, text)
+
+
+def _commands_and_mounted_files(model: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield a name and the text of each command and configuration file that a project gives its services."""
+    for name, config in model.get("configs", {}).items():
+        yield f"configs/{name}", config.get("content") or _read_start(Path(config.get("file", "")))
+    for name, service in model["services"].items():
+        commands = {
+            "command": service.get("command"),
+            "entrypoint": service.get("entrypoint"),
+            "healthcheck": service.get("healthcheck", {}).get("test"),
+        }
+        for key, words in commands.items():
+            if words:
+                yield f"{name}/{key}", words if isinstance(words, str) else " ".join(map(str, words))
+        for mount in service.get("volumes", ()):
+            if mount.get("type") == "bind":
+                for file in _configuration_files(Path(mount.get("source", ""))):
+                    yield name + "/" + re.sub(r"[^\w.-]", "_", file.name), _read_start(file)
+
+
+def _configuration_files(source: Path) -> list[Path]:
+    """Return a mounted file, or the configuration files in a mounted folder or one level below."""
+    if not os.path.isdir(source):
+        return [source]
+    entries = itertools.chain(source.glob("*"), source.glob("*/*"))
+    named = (
+        file
+        for file in itertools.islice(entries, 50 * MOUNTED_FILES_MAX)
+        if file.name.endswith(CONFIGURATION_SUFFIXES)
+    )
+    return sorted(named, key=lambda file: (len(file.parts), file))[:MOUNTED_FILES_MAX]
+
+
+def _read_start(file: Path) -> str:
+    """Return the start of a regular file; "" for anything else, and for a file that cannot be read."""
+    if not os.path.isfile(file):
+        return ""
+    try:
+        with file.open(errors="replace") as opened:
+            return opened.read(SECRET_FILE_BYTES_MAX)
+    except OSError:
+        return ""
 
 
 def _service_variables(model: Mapping[str, Any]) -> Iterator[tuple[str, str, str]]:
