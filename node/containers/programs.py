@@ -18,7 +18,7 @@ from ..model.container import (
     WaitCondition,
 )
 from ..model.output import DockerAttachOptions, DockerLogsOptions, Output
-from ..model.processes import ContainerProcesses
+from ..model.processes import ContainerProcesses, UnwatchedFiles
 from ..networks.running_sandbox import RunningSandbox
 from ..runtime.console import ConsoleReader
 from ..runtime.runtime import ContainerFileSystem
@@ -135,6 +135,11 @@ class ContainerProcessApi:
         """Return what the processes of a container have open."""
         container, instance = self._instances.find_record_and_instance(term)
         return await instance.require_main_process(container.id).inspect_processes()
+
+    async def list_unwatched_files(self, term: str) -> UnwatchedFiles:
+        """Return the files that a container has written where a power failure cannot undo it."""
+        container, instance = self._instances.find_record_and_instance(term)
+        return await instance.files.list_unwatched_files(container)
 
     def container_file_system(self, term: str) -> ContainerFileSystem:
         """Return a container's filesystem."""

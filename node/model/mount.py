@@ -12,6 +12,9 @@ ANONYMOUS_LABEL = "com.docker.volume.anonymous"
 """The label that marks anonymous volumes."""
 DATA_LABEL = "shoal.data"
 """The label of a container that lists its data folders, with ":" between them. Their volumes are watched."""
+VOLUMES_LABEL = "shoal.volumes"
+"""The label of a container whose other volumes are watched too, where that is possible: the anonymous ones,
+and the named ones that it lists, with ":" between them."""
 
 SOCKET, RUN, DOCKER_ROOT = "/run/docker.sock", "/run", "/var/lib/docker"
 NAMESPACES = "/run/docker/netns"

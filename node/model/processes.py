@@ -36,3 +36,12 @@ class ContainerProcesses(msgspec.Struct, frozen=True, kw_only=True):
         """Return the mount point under which a path lies; "/" for the container's own files."""
         around = (point for point in self.mount_points if f"{path}/".startswith(f"{point}/"))
         return max(around, key=len, default="/")
+
+
+class UnwatchedFiles(msgspec.Struct, frozen=True, kw_only=True):
+    """The files that a container has written outside watched volumes, where no power failure reaches them."""
+
+    ages_s: dict[str, float] = {}
+    """By path: how long ago the file was last written."""
+    started_ago_s: float = 0.0
+    """How long ago the container was last started."""

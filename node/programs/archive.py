@@ -17,7 +17,9 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
 
 from ..errors import InvalidParameter, NotFound
 from ..interfaces import Clock
+from ..model.container import ContainerRecord
 from ..model.mount import VolumeRecord
+from ..model.processes import UnwatchedFiles
 from ..runtime.runtime import Change, PathStat
 from .files import FILES_BYTES_MAX, DirectoryOrWhiteoutMarker, InMemoryFileSystem, NoSpaceLeftError
 
@@ -57,6 +59,9 @@ class InMemoryContainerFileSystem(InMemoryFileSystem):
             while (path := posixpath.dirname(path)) != "/":
                 found.setdefault(path, "changed")
         return dict(sorted(found.items()))
+
+    async def list_unwatched_files(self, container: ContainerRecord) -> UnwatchedFiles:
+        return UnwatchedFiles()  # a stub has no sync that it could forget
 
     async def delete_container_directory(self) -> None:
         self.writable_layer.clear()

@@ -16,7 +16,7 @@ from typing import Literal, Protocol
 from ..errors import Failed, InvalidParameter, NodeError
 from ..model.container import ContainerRecord, ContainerSpec, DockerTopRow, ExecSpec
 from ..model.mount import MountPoint, VolumeRecord
-from ..model.processes import ContainerProcesses
+from ..model.processes import ContainerProcesses, UnwatchedFiles
 from ..stack.sandbox import Sandbox
 from .catalogue import Image
 from .console import Console
@@ -100,6 +100,9 @@ class ContainerFileSystem(PersistableFiles, Protocol):
 
     async def changes_from_image(self) -> Mapping[str, Change]:
         """Return the changes relative to the image, by path."""
+
+    async def list_unwatched_files(self, container: ContainerRecord) -> UnwatchedFiles:
+        """Return the files that a real program has written where a power failure cannot undo it."""
 
     async def delete_container_directory(self) -> None:
         """Delete all files. Called when the container is removed."""

@@ -55,6 +55,7 @@ class Deploy(Message, frozen=True):
     observes_packets: bool
     times_output: bool
     follows_calls: bool = False
+    watches_volumes: bool = False
 
 
 class Variation(msgspec.Struct, frozen=True):

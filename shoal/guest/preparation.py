@@ -45,6 +45,7 @@ from shoal.scenario.play.deployment import deployment_only_scenario
 from shoal.scenario.schema.injections import has_call_faults
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.planned import measures_throughput
+from shoal.scenario.validation.durability import watches_volumes
 from shoal.scenario.worlds.testbed import Unsupported
 
 
@@ -211,6 +212,7 @@ class PreparedGuestFiles:
             observes_packets=not measures_throughput(scenario),
             times_output=bool(scenario.judge),
             follows_calls=has_call_faults(scenario),
+            watches_volumes=watches_volumes(scenario),
         )
 
     def _scenario_text(self, scenario: Scenario) -> str:

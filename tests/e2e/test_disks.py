@@ -93,13 +93,12 @@ def power_failure(swarm: shoal.Swarm, name: str) -> None:
 
 def test_a_power_failure_loses_only_what_was_not_synced(swarm: shoal.Swarm) -> None:
     swarm.run("db", image="python", data="/data")
-    python(swarm, "db", SYNCED_FILES + "open('/elsewhere', 'w')")
+    python(swarm, "db", SYNCED_FILES)
     power_failure(swarm, "db")
     ways = {"fsync", "fdatasync", "O_SYNC", "O_DSYNC", "RWF_SYNC", "RWF_DSYNC", "O_DIRECT", "msync"}
     assert whole_files(swarm, "db") == ways
     assert "had not synced 1 file and 1 name in /data" in str(swarm.faults[0])
     assert "lost changes of unsynced" in str(swarm.faults[0])
-    assert "; it keeps what it wrote elsewhere: /elsewhere" in str(swarm.faults[0])
 
 
 @pytest.mark.parametrize("call", ["os.sync()", "assert libc.syncfs(file) == 0"])
@@ -273,7 +272,7 @@ def test_a_fault_that_did_not_act_leaves_the_run_undecided(host: Path) -> None:
     reasons: list[str] = []
     with pytest.raises(shoal.Undecided):
         run()
-    for reason in ("no program met it", "db wrote nothing to /data, but to /elsewhere", "node-1 has died"):
+    for reason in ("no program met it", "db wrote nothing to /data: cut", "node-1 has died"):
         assert reason in str(reasons)
 
 

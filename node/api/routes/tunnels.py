@@ -34,6 +34,11 @@ class TunnelRoutes:
         """List the container's processes, with their listening ports and the files that they write."""
         return json_response(msgspec.to_builtins(await self._programs.inspect_processes(name)))
 
+    @route("GET", "/containers/{name}/shoal-unwatched")
+    async def list_unwatched_files(self, request: Request, name: str) -> Answer:
+        """List the files that the container has written where a power failure cannot undo it."""
+        return json_response(msgspec.to_builtins(await self._programs.list_unwatched_files(name)))
+
     @route("POST", "/containers/{name}/shoal-tunnel")
     async def open_tunnel(self, request: Request, name: str) -> Answer:
         """Connect to `port` of `host`, or of the container itself, and relay the bytes in both directions."""

@@ -29,6 +29,7 @@ from .programs import (
     kill_leftover_processes,
     open_pidfds,
 )
+from .written_files import list_written_files
 
 
 class NetworkRequestHandlers:
@@ -186,6 +187,22 @@ class FileRequestHandlers:
                     archives.pack(path, pipe)
                 else:
                     archives.unpack(path, pipe, user)
+
+        self._programs.run_in_child(work, reply)
+
+    def written_files(
+        self,
+        reply: ReplySender[dict[str, float]],
+        changed: list[str],
+        mounts: list[str],
+        since_s: float,
+        root: ContainerRootfsSpec,
+    ) -> None:
+        """Reply with the ages of the files among ``changed``, and of those that have changed in mounts."""
+
+        def work() -> dict[str, float]:
+            archives.enter_container_root(**root)
+            return list_written_files(changed, mounts, since_s)
 
         self._programs.run_in_child(work, reply)
 

@@ -6,15 +6,16 @@ In the code, a "watched" volume is a volume that has such a FUSE mount.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import socket
 import sys
 from pathlib import Path, PurePosixPath
 
 from ...errors import Failed, InvalidParameter
 from ...model.container import ContainerRecord
-from ...model.mount import DATA_LABEL, MountPoint
+from ...model.mount import DATA_LABEL, VOLUMES_LABEL, MountPoint
 from ..keeper.disk import copies, status
-from ..keeper.disk.requests import MOUNTED, DiskRequestHandlers
+from ..keeper.disk.requests import MOUNTED, DiskRequestHandlers, check_fuse_device
 from ..keeper_client.connection import KeeperClient, KeeperError
 
 WATCHED_MAX = 64
@@ -64,6 +65,23 @@ class DataFolderFuseMounter:
                     await self._mount_despite_cancellation(keeper, volume)
                     if copies.is_copy_wanted(self._volumes.parent):
                         await _copy_volume(keeper, volume, f"{container.name}{mount.destination}")
+        if VOLUMES_LABEL in container.spec.labels:
+            await self._mount_other_volumes(keeper, container)
+
+    async def _mount_other_volumes(self, keeper: KeeperClient, container: ContainerRecord) -> None:
+        """Watch the volumes that the label VOLUMES_LABEL asks for, as far as this host can."""
+        names = container.spec.labels[VOLUMES_LABEL].split(":")
+        for mount in container.mounts:
+            volume = self._local_volume_directory(mount)
+            if volume is not None and (mount.is_anonymous or mount.name in names):
+                # The container starts anyway. A run then finds the volume's files among the unwatched ones.
+                with contextlib.suppress(OSError, Failed):
+                    check_fuse_device()
+                    await self._mount_despite_cancellation(keeper, volume)
+
+    def is_watched(self, mount: MountPoint) -> bool:
+        """Return whether a FUSE server is mounted over a mount's volume."""
+        return self._local_volume_directory(mount) in self._mounted
 
     async def unmount(self, volume: Path) -> None:
         """Unmount the FUSE server of a volume that is being removed, if it has one."""

@@ -6,16 +6,20 @@ import asyncio
 import errno
 import os
 import shutil
+import time
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 from ...errors import Failed, InvalidParameter, NotFound, Unavailable
+from ...model.access import is_path_in_folders
 from ...model.container import ContainerRecord
 from ...model.mount import VolumeRecord
+from ...model.processes import UnwatchedFiles
+from ...model.times import parse_rfc3339
 from ...runtime.runtime import Change, PathStat
 from ..builtin_images.root_trees import MountableRootFileSystem
-from ..keeper.archives import ContainerRootfsSpec
+from ..keeper.archives import KERNEL_FOLDERS, ContainerRootfsSpec
 from ..keeper.machine_folders import NO_FOLDERS
 from ..keeper.requests import FileRequestHandlers
 from ..keeper_client.connection import KeeperClient, KeeperError
@@ -173,6 +177,30 @@ class RealContainerFiles:
             layers=layers,
             machine=tree.machine_folders_for_keeper,
         )
+
+    async def list_unwatched_files(self, container: ContainerRecord) -> UnwatchedFiles:
+        mount_points = [mount.destination for mount in container.mounts]
+        changed = [
+            path
+            for path, change in (await self.changes_from_image()).items()
+            if change != "deleted" and not is_path_in_folders(path, *mount_points)
+        ]
+        mounts = [
+            mount.destination
+            for mount in container.mounts
+            if mount.source
+            and not (mount.read_only or mount.host_path or mount.options or self.watched.is_watched(mount))
+            and not (mount.type == "bind" and is_path_in_folders(mount.source, *KERNEL_FOLDERS))
+        ]
+        ages_s: dict[str, float] = await (await self.keeper()).run_request(
+            FileRequestHandlers.written_files,
+            changed=changed,
+            mounts=mounts,
+            since_s=parse_rfc3339(container.created),
+            root=await self._root_file_system_spec(),
+        )
+        started_ago_s = time.time() - parse_rfc3339(container.state.started)
+        return UnwatchedFiles(ages_s=ages_s, started_ago_s=started_ago_s)
 
     async def delete_container_directory(self) -> None:
         """Have the keeper delete the container's directory, without waiting for it."""

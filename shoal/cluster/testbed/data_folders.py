@@ -17,9 +17,6 @@ from shoal.scenario.schema.crash_point import CrashPoint
 from shoal.scenario.validation.data_folders import ADVICE
 from shoal.scenario.worlds.testbed import PowerFailureDataLoss, Unsupported
 
-OUTSIDE_MAX = 3
-"""The maximum number of files outside the data folders that a message lists."""
-
 
 @dataclass(frozen=True, slots=True)
 class LiveDataFolderFaultInjector:
@@ -29,8 +26,8 @@ class LiveDataFolderFaultInjector:
     disks: HostDisks
     volumes: dict[str, str]
     """The name of each watched volume, by its path in the container."""
-    outside: list[str]
-    """The files that the container has written to its own layer, outside its data folders."""
+    data_folders: tuple[str, ...]
+    """The paths that the user has named as data. The other volumes are watched unasked."""
     is_running: bool
 
     async def arm_crash_point(
@@ -72,19 +69,19 @@ class LiveDataFolderFaultInjector:
         for path, volume in self.volumes.items():
             if (counters := self.disks.cut_power(volume, model)) is not None:
                 losses.append(_VolumeDataLoss(path, self.disks, volume, counters))
-        elsewhere, idle = list_paths(self.outside, len(self.outside), OUTSIDE_MAX), ""
-        if not any(loss.counters.writes for loss in losses):
-            idle = f"{self.name} wrote nothing to {' or '.join(self.volumes)}"
-            idle += f", but to {elsewhere}: {ADVICE}" if elsewhere else ": cut the power later"
-        kept = [f"it keeps what it wrote elsewhere: {elsewhere}"] if elsewhere else []
+        has_writes, idle = any(loss.counters.writes for loss in losses), ""
+        if self.data_folders and not has_writes:
+            folders = " or ".join(self.volumes)
+            idle = f"{self.name} wrote nothing to {folders}: cut the power later, or {ADVICE}"
         return PowerFailureDataLoss(
             idle,
-            lambda: "; ".join([*(f"{self.name} {loss.describe()}" for loss in losses), *kept]),
+            lambda: "; ".join(f"{self.name} {loss.describe()}" for loss in losses),
             lambda: any(
                 lost and lost.needs_strict_model for lost in map(_VolumeDataLoss.lost_changes, losses)
             ),
             lambda: "; ".join(f"{calls} in {loss.path}" for loss in losses if (calls := loss.undone_calls())),
             lambda: [path for loss in losses for path in loss.lost_paths()],
+            has_writes=has_writes,
         )
 
 

@@ -7,9 +7,7 @@ import json
 import time
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
-from pathlib import PurePosixPath
-from urllib.parse import quote
+from dataclasses import dataclass, replace
 
 from shoal.cluster.hosts.client import HostUnreachable
 from shoal.cluster.hosts.disks import HostDisks
@@ -21,14 +19,14 @@ from shoal.machine import timeouts
 from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.edge.keeper.disk import fault_files
 from shoal.node.errors import Conflict, Unavailable
-from shoal.node.model.mount import DATA_LABEL
+from shoal.node.model.access import is_path_in_folders
+from shoal.node.model.mount import DATA_LABEL, VOLUMES_LABEL
 from shoal.scenario.schema.model import DiskStep
 from shoal.scenario.validation.data_folders import ADVICE
 from shoal.scenario.worlds.testbed import Outcome, PowerFailureDataLoss, Unsupported
 
 ASK_S = 5.0
 """How long a node may take to list its containers. Without an answer, the last list counts."""
-_DELETED = 2
 
 
 @dataclass(eq=False, slots=True)
@@ -102,9 +100,16 @@ class LiveDiskFaultInjector:
         if (folders := self._containers[node].get(name)) is None:
             raise Unsupported(f"`point` and `power` do nothing to {name}: {ADVICE}")
         for other in self._containers[node].values():
-            is_shared = not set(other.volumes.values()).isdisjoint(folders.volumes.values())
-            if other is not folders and other.is_running and is_shared:
+            if other.name == name or not other.is_running:
+                continue
+            own = {
+                path: volume
+                for path, volume in folders.volumes.items()
+                if volume not in other.volumes.values()
+            }
+            if any(is_path_in_folders(path, *folders.data_folders) for path in folders.volumes.keys() - own):
                 raise Conflict(f"{name} shares a data folder with {other.name}: kill {node} instead")
+            folders = replace(folders, volumes=own)  # a volume cannot lose power under a running container
         return folders
 
     def write_back(self) -> None:
@@ -134,7 +139,7 @@ class LiveDiskFaultInjector:
 
         Remember its containers with data folders, and check that the FUSE servers of those folders are alive.
         """
-        await self._refresh_containers(node, with_files=True)
+        await self._refresh_containers(node)
         self._check_fuse_servers(node)
         self._away.add(node)
 
@@ -170,7 +175,7 @@ class LiveDiskFaultInjector:
             if log := self._hosts[node].disks.log_of_dead_server(time.time_ns() - self._since_ns[node]):
                 self._deaths[f"a process that serves the data folders of {node} has died: see {log}"] = None
 
-    async def _refresh_containers(self, node: str, *, with_files: bool = False) -> None:
+    async def _refresh_containers(self, node: str) -> None:
         """Ask a node which of its containers have data folders, and cache the answer.
 
         Do nothing if the node is down or has no data folders.
@@ -178,31 +183,20 @@ class LiveDiskFaultInjector:
         if node in self._away or not (watched := self._hosts[node].disks.watched_volumes()):
             return
         containers = {}
-        query = quote(json.dumps({"label": [DATA_LABEL]}))
-        if (
-            answer := await self._api_get_with_timeout(node, f"/containers/json?all=1&filters={query}")
-        ) is None:
+        if (answer := await self._api_get_with_timeout(node, "/containers/json?all=1")) is None:
             return
         for container in json.loads(answer):
+            labels = container["Labels"] or {}
             mounts = {mount["Destination"]: mount.get("Name") for mount in container["Mounts"]}
             volumes = {path: name for path, name in mounts.items() if name in watched}
-            changes = (
-                await self._api_get_with_timeout(node, f"/containers/{container['Id']}/changes")
-                if with_files
-                else None
-            )
-            paths = {
-                change["Path"] for change in json.loads(changes or "[]") or () if change["Kind"] != _DELETED
-            }
-            folders = {str(parent) for path in paths for parent in PurePosixPath(path).parents}
-            if volumes:
-                outside = sorted(paths - folders - mounts.keys())
-                name, is_running = (
-                    container["Names"][0].lstrip("/"),
-                    container["State"] not in ("created", "exited"),
-                )
+            if volumes and (DATA_LABEL in labels or VOLUMES_LABEL in labels):
+                name = container["Names"][0].lstrip("/")
                 containers[name] = LiveDataFolderFaultInjector(
-                    name, self._hosts[node].disks, volumes, outside, is_running
+                    name,
+                    self._hosts[node].disks,
+                    volumes,
+                    data_folders=tuple(filter(None, labels.get(DATA_LABEL, "").split(":"))),
+                    is_running=container["State"] not in ("created", "exited"),
                 )
         self._containers[node] = containers
 

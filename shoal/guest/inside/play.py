@@ -147,7 +147,7 @@ async def _deploy_and_play(
         async with record_live_cluster(recording, deployed, name, testbed, captures=asked.observes_packets):
             if asked.follows_calls:
                 await testbed.follow_calls()
-            deployment = await _deploy(device, testbed, deployed, project)
+            deployment = await _deploy(device, testbed, deployed, project, asked)
             gc.freeze()  # a collection would touch every page, which each branch must map again
             scenario, request = _receive_scenario(device)
             timeouts.count_all_time()
@@ -184,10 +184,14 @@ async def _deploy(
     testbed: LiveTestbed,
     scenario: Scenario,
     project: DeployableComposeProject | None,
+    asked: Deploy,
 ) -> DeploymentResult:
     docker = DockerClient(testbed)
+    docker.watches_volumes = asked.watches_volumes
     if project is None:
         return await deploy(scenario, testbed, docker, None)
+    if asked.watches_volumes:
+        project = project.with_watched_volumes()
     output = ComposeProgressLogger(lambda what: device.send(Said(None, what)))
     running = ComposeProjectRunner(project, testbed, output.log, output.warn_once)
     testbed.undo_first.append(running.compose_down)

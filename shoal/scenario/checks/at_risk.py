@@ -1,4 +1,4 @@
-"""Counts the confirmed writes before, during and after each fault, to find faults that came too early."""
+"""Counts the confirmed writes before, during and after each fault, to find faults that risked nothing."""
 
 from __future__ import annotations
 
@@ -9,8 +9,10 @@ from collections.abc import Iterable, Sequence
 from msgspec.structs import replace
 
 from shoal.judge.verdict import Verdict
+from shoal.node.model.gaps import Gap
 from shoal.scenario.models.base import confirmed_writes
 from shoal.scenario.results.fault_effects import FaultEffect, counted
+from shoal.scenario.results.gaps import doubts_from
 from shoal.scenario.results.workload_result import WorkloadResult, WriteCountsAroundFault
 
 
@@ -41,6 +43,13 @@ def with_write_counts_around_faults(
     return replace(
         result, sentence=f"not decided: {reason}", verdict=Verdict(undecided=(f"{result.name}: {reason}",))
     )
+
+
+def with_spared_files(result: WorkloadResult, spared: Sequence[Gap]) -> WorkloadResult:
+    """Make a workload that has passed undecided if its power failures could not reach some files."""
+    if not spared or result.verdict.word != "passed":
+        return result
+    return replace(result, sentence=f"not decided: {spared[0]}", verdict=doubts_from(spared))
 
 
 def _faults_before_first_write(risks: dict[FaultEffect, WriteCountsAroundFault]) -> list[FaultEffect]:

@@ -23,7 +23,7 @@ STRICT = (
 def append_disk_fault_remarks(finding: Finding, faults: Iterable[Fault], first_start: FirstStart) -> Finding:
     """Add a warning if a power failure before the harm has left a state that is rare on a real server."""
     earlier = [fault for fault in faults if fault.began <= harm_of(finding).until]
-    if any(loss.needs_strict_model() for fault in earlier for loss in fault.losses or ()):
+    if any(loss.needs_strict_model() for fault in earlier for loss in fault.losses.values()):
         finding = replace(finding, sentence=f"{finding.sentence.removesuffix('.')}. {STRICT}")
     in_time = [fault for fault in earlier if fault.ended is None or fault.ended >= harm_of(finding).since]
     fault = _harshest_kind(in_time)  # to accept a loss in a power failure is not to accept every loss

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from shoal.node.model.gaps import Gap
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.observers.expectations import ExpectStepChecker
 from shoal.scenario.observers.invariant_runner import InvariantRunner
@@ -38,6 +39,8 @@ class RunObservations:
     """What the containers have printed, and how their programs have ended."""
     never_started: Collection[str]
     """The containers and services with a program that has never got beyond its start."""
+    spared: Sequence[Gap]
+    """The gaps about files that no power failure could reach."""
     parties: FailureCauseClassifier
     docker: DockerClient
     traffic: BackgroundTrafficRunner

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from shoal.scenario.checks.at_risk import with_write_counts_around_faults
+from shoal.scenario.checks.at_risk import with_spared_files, with_write_counts_around_faults
 from shoal.scenario.checks.evidence import CheckResult, RunObservations
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.results.stores import StoreResult
@@ -26,6 +26,7 @@ def check_workloads(run: RunObservations) -> CheckResult:
             result = workload.judge_operations(finds_all_bugs=bool(run.scenario.accept))
             if workload.store is not None:
                 result = _with_store(result, run.traffic.stores.describe(workload.store))
+            result = with_spared_files(result, run.spared)
             results.append(
                 run.parties.attribute_workload_blame(
                     with_write_counts_around_faults(result, run.faults), run.faults

@@ -6,6 +6,7 @@ from typing import Any
 
 from shoal.node.containers import log_drivers
 from shoal.node.model.ids import ALIAS_LABEL
+from shoal.node.model.mount import VOLUMES_LABEL
 from shoal.scenario.compose import deploy
 from shoal.scenario.compose.names import (
     container_name,
@@ -67,6 +68,8 @@ def service_definition_for_host(project: ComposeProjectOnHosts, name: str) -> di
         if more:
             aliases = list(dict.fromkeys([*(options or {}).get("aliases", ()), *more]))
             service["networks"] = {**service["networks"], key: {**(options or {}), "aliases": aliases}}
+    if name in project.watched_volumes:
+        service["labels"] = {**own.get("labels", {}), VOLUMES_LABEL: ":".join(project.watched_volumes[name])}
     return data_folders.with_data_folders(
         service,
         data_folders.data_folders_of_service(project.services_in_dependency_order, project.data, name),

@@ -48,6 +48,8 @@ class ComposeProjectOnHosts:
     data: Mapping[str, Folders] = dataclasses.field(default_factory=dict, kw_only=True)
     idle: tuple[str, ...] = dataclasses.field(default=(), kw_only=True)
     """The services whose containers wait instead of running their own program."""
+    watched_volumes: Mapping[str, tuple[str, ...]] = dataclasses.field(default_factory=dict, kw_only=True)
+    """The services whose anonymous volumes lose unsynced data, each with the named volumes that do, too."""
 
     @cached_property
     def services_in_dependency_order(self) -> dict[str, Any]:

@@ -6,6 +6,7 @@ networks. One more container, `client`, is in all networks: it has ping and wget
 
 from __future__ import annotations
 
+import dataclasses
 import re
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
@@ -25,6 +26,7 @@ from shoal.scenario.compose.ties import SameHostRequirement, has_needless_host_i
 from shoal.scenario.compose.volumes import named_volumes, volume_with_prefixed_name
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.programs import node_names
+from shoal.scenario.validation.durability import watches_volumes
 from shoal.scenario.validation.problems import Problem
 
 _BASE = re.compile(r"""(?:\bFROM\s+(?:--\S+\s+)*|\bfrom=|\bARG\s+\w+=)"?([^\s,"]+)""", re.IGNORECASE)
@@ -43,7 +45,26 @@ class DeployableComposeProject(ComposeProjectOnHosts):
         model = _with_restarts_on_failure(
             with_services_enabled(model, scenario.idle), scenario.restart_on_failure
         )
-        return cls(model, scenario.place, nodes=node_names(scenario), data=scenario.data, idle=scenario.idle)
+        project = cls(
+            model, scenario.place, nodes=node_names(scenario), data=scenario.data, idle=scenario.idle
+        )
+        return project.with_watched_volumes() if watches_volumes(scenario) else project
+
+    def with_watched_volumes(self) -> DeployableComposeProject:
+        """Return the project in which a power failure reaches each volume that belongs to the run and a host.
+
+        It does not reach external volumes, which have the user's own files, nor a service with empty `data`.
+        """
+        services, shared = self.model["services"], self.shared_volumes()
+        without_data = [name for name, folders in self.data.items() if not folders and name in services]
+        left_out = {*shared, *(key for name in without_data for key in named_volumes(services[name]))}
+        names = tuple(
+            run_name(key)
+            for key, volume in self.model.get("volumes", {}).items()
+            if key not in left_out and not (volume.get("external") or volume.get("driver_opts"))
+        )
+        watched = {name: names for name in services if name not in without_data}
+        return dataclasses.replace(self, watched_volumes=watched)
 
     def find_scenario_errors(self, scenario: Scenario) -> Iterator[Problem]:
         """Validate a scenario against this Compose project, and yield (path, message) for each error."""

@@ -31,6 +31,8 @@ class DockerClient(ContainerCommandRunner):
         """The passwords that ready clients have found in containers, by the names that mask them."""
         self.unused_stores: list[WorkloadStore] = []
         """The stores that the deployment has created for ready clients, until their workloads begin."""
+        self.watches_volumes = False
+        """Whether the volumes of new containers lose unsynced data, although `data` does not name them."""
         self.knows_all = True
         """Whether only this client has changed the swarm. If not, it cannot know what should be running."""
 
@@ -100,7 +102,7 @@ class DockerClient(ContainerCommandRunner):
             spec.on,
             "POST",
             f"/containers/create?name={quote(name)}",
-            container_create_request_body(spec),
+            container_create_request_body(spec, watches_volumes=self.watches_volumes),
         )
         outcome = await self._testbed.request(*create)
         if outcome.code == 404 and error_message(outcome).startswith("No such image"):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from shoal.node.model.mount import DATA_LABEL
+from shoal.node.model.mount import DATA_LABEL, VOLUMES_LABEL
 from shoal.scenario.schema.containers import ContainerOrServiceSpec, ScenarioContainer, normalize_folder_paths
 
 FOREVER = ("sleep", "infinity")
@@ -15,7 +15,9 @@ FILES_AT = "/app"
 SHELLS = ("host", "python", "alpine", "busybox", "debian", "ubuntu", "nicolaka/netshoot")
 
 
-def container_create_request_body(spec: ScenarioContainer) -> dict[str, Any]:
+def container_create_request_body(
+    spec: ScenarioContainer, *, watches_volumes: bool = False
+) -> dict[str, Any]:
     """Return the body of POST /containers/create."""
     networks = spec.joined_networks
     endpoint: dict[str, Any] = {"Aliases": list(spec.aliases)} if spec.aliases else {}
@@ -26,9 +28,12 @@ def container_create_request_body(spec: ScenarioContainer) -> dict[str, Any]:
         bindings.setdefault(f"{port}/{protocol}", []).append({"HostPort": published})
     folder = {"Type": "bind", "Source": spec.files, "Target": FILES_AT, "ReadOnly": True}
     data = normalize_folder_paths(spec.data)
+    labels = {DATA_LABEL: ":".join(data)} if data else {}
+    if watches_volumes:
+        labels[VOLUMES_LABEL] = ""
     return {
         "Image": spec.image,
-        **({"Labels": {DATA_LABEL: ":".join(data)}} if data else {}),
+        **({"Labels": labels} if labels else {}),
         "Cmd": list(command_of(spec)),
         "Env": [f"{name}={value}" for name, value in spec.environment.items()],
         "User": spec.user,

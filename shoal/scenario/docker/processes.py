@@ -1,11 +1,11 @@
-"""Asks a node what the processes of a container have open."""
+"""Asks a node what the processes of a container have open, and which files they have written."""
 
 from __future__ import annotations
 
 import msgspec
 
 from shoal.decoding import prepared
-from shoal.node.model.processes import ContainerProcesses
+from shoal.node.model.processes import ContainerProcesses, UnwatchedFiles
 from shoal.scenario.docker.client import DockerClient, ok
 
 
@@ -18,3 +18,12 @@ async def read_processes(docker: DockerClient, container: str) -> ContainerProce
         return ContainerProcesses()
     processes: ContainerProcesses = msgspec.json.decode(answer.text, type=prepared(ContainerProcesses))
     return processes
+
+
+async def read_unwatched_files(docker: DockerClient, container: str) -> UnwatchedFiles | None:
+    """Return the files of a container that no power failure reaches; None if its host does not tell."""
+    answer = await docker.send_container_request(container, "GET", "/shoal-unwatched")
+    if not ok(answer):
+        return None
+    files: UnwatchedFiles = msgspec.json.decode(answer.text, type=prepared(UnwatchedFiles))
+    return files

@@ -26,7 +26,7 @@ from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variables import variable_values_for_seed
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.validation.data_folders import has_data_folders
-from shoal.scenario.validation.recipe_kinds import disk_model_notes, undrawn_disk_faults
+from shoal.scenario.validation.recipe_kinds import disk_model_notes, has_real_disks, undrawn_disk_faults
 
 LONG_WATCH_PERIOD = 4
 FIRST_START_PERIOD = 8
@@ -42,7 +42,7 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
     scenario = _with_variable_values_for_seed(scenario, seed)
     if not scenario.chaos:
         return with_one_target_per_step(scenario, seed)
-    if scenario.installed is None and has_data_folders(scenario):
+    if scenario.installed is None and (has_data_folders(scenario) or has_real_disks(scenario)):
         scenario = replace(scenario, installed=seed % FIRST_START_PERIOD != 0)
     steps: list[model.AnyStep] = []
     until: dict[str, float] = {}

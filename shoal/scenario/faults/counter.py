@@ -34,8 +34,6 @@ from shoal.scenario.worlds.testbed import Testbed
 UNREAD_MAX = ENDED_MAX // 4
 """A node's counters are read once it has this many faults whose final counts are unknown."""
 
-UNSYNCED = "real programs keep what they wrote and did not sync, except in the folders that `data` names"
-
 _UNITS: dict[Plane, Unit] = {
     Plane.NAMES: "DNS message",
     Plane.CLOCK: "clock reading",
@@ -201,16 +199,12 @@ def _effect_without_node_counters(fault: Fault, subject: SystemUnderTest) -> Fau
         return _build_effect(fault, "container", 0, fault.warnings[0])
     if step.node and not touched and (subject.services or not subject.containers):
         return _build_effect(fault, "node", 1, "")
-    idle = "; ".join(loss.idle for loss in fault.losses or () if loss.idle)
+    idle = "; ".join(loss.idle for loss in fault.losses.values() if loss.idle)
     effect = _build_effect(
         fault, "container", 0 if idle else touched, idle or _advice_for_nodes_without_containers([step.node])
     )
-    lost = (
-        [UNSYNCED]
-        if fault.losses == []
-        else [loss.describe() for loss in fault.losses or () if not loss.idle]
-    )
-    calls = "; ".join(filter(None, (loss.undone_calls() for loss in fault.losses or ())))
+    lost = [loss.describe() for loss in fault.losses.values() if not loss.idle]
+    calls = "; ".join(filter(None, (loss.undone_calls() for loss in fault.losses.values())))
     undone = f"the power failure of {step.node or step.container} undid {calls}" if calls else ""
     return replace(effect, notes=(*lost, *effect.notes), undone=undone)
 

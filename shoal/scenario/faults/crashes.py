@@ -127,8 +127,9 @@ class CrashInjector:
             self.record.record_failed_injection(fault, str(error))
             return
         if step.power:
-            fault.losses = [folders.cut_power(step.disk)]
-            fault.why_not_tried = fault.losses[0].why_not_tried
+            fault.powerless = (step.container,)
+            fault.losses[step.container] = loss = folders.cut_power(step.disk)
+            fault.why_not_tried = loss.why_not_tried
 
 
 async def _wait_for_crash_point(

@@ -38,7 +38,7 @@ class FirstStart:
             self._testbed.write_back_data_folders()
         elif any(isinstance(step, KillStep) and (step.power or step.node) for step in scenario.timeline):
             for name in list(self._docker.containers):
-                if container_has_data_folder(scenario, name):
+                if self._docker.watches_volumes or container_has_data_folder(scenario, name):
                     self._calls[name] = await self._count_calls(name)
 
     async def find_untouched_files(self) -> None:
@@ -50,7 +50,7 @@ class FirstStart:
     def files_lost_in(self, faults: Iterable[Fault]) -> list[str]:
         """Return the files of the first start that these faults have damaged."""
         patterns = {file.replace("#", "*") for files in self._untouched.values() for file in files}
-        lost = (path for fault in faults for loss in fault.losses or () for path in loss.lost_paths())
+        lost = (path for fault in faults for loss in fault.losses.values() for path in loss.lost_paths())
         return sorted({path for path in lost if any(fnmatchcase(path, pattern) for pattern in patterns)})
 
     async def _count_calls(self, container: str) -> Counter[str]:

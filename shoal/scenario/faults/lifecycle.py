@@ -17,6 +17,7 @@ from shoal.scenario.faults.counter import FaultEffectCounter
 from shoal.scenario.faults.crashes import CrashInjector
 from shoal.scenario.faults.new_address import block_reuse_of_old_addresses, dynamic_addresses
 from shoal.scenario.faults.record import ROUNDING_S, Fault, FaultHistory
+from shoal.scenario.faults.spared_files import SparedFiles
 from shoal.scenario.faults.tried_points import TriedCrashPoints
 from shoal.scenario.schema import model
 from shoal.scenario.worlds.engine_api import with_container_name
@@ -56,6 +57,7 @@ class LifecycleStepExecutor:
         self._all_down = asyncio.Event()
         self._all_down.set()
         self._replacer = ContainerReplacer(testbed, docker)
+        self.spared_files = SparedFiles(testbed, docker, record)
         self.tried_points = TriedCrashPoints(record)
         self._crashes = CrashInjector(
             testbed, docker, record, tasks, self._kill_container, self._undo_fault, self.tried_points
@@ -68,6 +70,7 @@ class LifecycleStepExecutor:
         Earlier kills and pauses whose duration ends meanwhile are undone only after the body has finished.
         """
         nodes = [node for node in dict.fromkeys(nodes) if node in self._docker.living]
+        await asyncio.gather(*map(self.spared_files.look_before_kill, nodes))
         await asyncio.gather(*map(self._read_disks_and_counters, nodes))
         self._all_down.clear()
         try:
@@ -145,6 +148,8 @@ class LifecycleStepExecutor:
 
     async def _begin_fault(self, number: int, step: model.LifecycleStep) -> None:
         if step.node and step.node not in self._halted:
+            if isinstance(step, model.KillStep):
+                await self.spared_files.look_before_kill(step.node)
             await self._read_disks_and_counters(step.node)
         hosted = [name for name, placed in self._docker.containers.items() if placed.node == step.node]
         fault, lasts = self._record.record_fault_start(number, step), model.fault_duration_of(step)
@@ -177,9 +182,8 @@ class LifecycleStepExecutor:
             )
         if hosted and isinstance(step, model.KillStep):
             by_container = self._testbed.data_losses(step.node, step.disk)
-            losses = [loss for name, loss in by_container.items() if name in hosted]
-            if losses or self._testbed.world == "live":  # a simulated host also loses other files
-                fault.losses = losses
+            fault.powerless = tuple(hosted)
+            fault.losses = {name: loss for name, loss in by_container.items() if name in hosted}
 
     async def _apply_step_to_target(self, step: model.LifecycleStep) -> None:
         try:

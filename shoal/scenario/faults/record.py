@@ -64,8 +64,10 @@ class Fault:
     notes: list[str] = field(default_factory=list)
     why_not_tried: str = ""
     """Why no fault of this kind can hit its target, if that has turned out."""
-    losses: list[PowerFailureDataLoss] | None = None
-    """For a power failure: what it did to the data folders of each container."""
+    powerless: tuple[str, ...] = ()
+    """For a power failure: the containers that it hit."""
+    losses: dict[str, PowerFailureDataLoss] = field(default_factory=dict)
+    """What it did to the watched volumes of those containers that have any."""
     as_written: AnyStep | None = None
     """The step with the names of its sites, whose members ``step`` lists."""
 

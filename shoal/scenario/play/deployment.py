@@ -11,6 +11,7 @@ from shoal.scenario.ready.preparation import prepare_stores
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.sites import SITE_KEYS
 from shoal.scenario.schema.values import Seconds
+from shoal.scenario.validation.data_folders import has_data_folders
 from shoal.scenario.worlds.failure_facts import NO_FACTS, FailureFacts
 from shoal.scenario.worlds.testbed import StepFailed, Testbed
 
@@ -58,8 +59,14 @@ async def deploy(
     try:
         await set_up(scenario, testbed, docker, project)
         await SwarmRecoveryCheck(testbed, docker).wait_for_propagation()
+        # The volumes then hold the installed system, but not what `setup` writes, which may be test data.
+        installs = docker.watches_volumes and not has_data_folders(scenario)
+        if installs and scenario.setup:
+            testbed.write_back_data_folders()
         await run_setup_commands(scenario, docker)
         await prepare_stores(scenario.traffic, testbed, docker)
+        if installs and not scenario.setup:
+            testbed.write_back_data_folders()
     except StepFailed as error:
         return DeploymentResult(docker, str(error), error.facts)
     return DeploymentResult(docker, "")

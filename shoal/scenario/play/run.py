@@ -35,6 +35,7 @@ from shoal.scenario.observers.service_history import ServiceHistory
 from shoal.scenario.observers.stalls import StallDetector
 from shoal.scenario.observers.watches import LONGER, WatchRecorder
 from shoal.scenario.play.background import BackgroundStepRunner
+from shoal.scenario.play.durability import DurabilityDoubts
 from shoal.scenario.play.finding_context import FindingContext
 from shoal.scenario.play.log import Emit, RunLog, ignore_progress
 from shoal.scenario.play.progress import WaitStepExecutor
@@ -125,7 +126,10 @@ class Run:
         self._tests_containers = False
         """Whether the user's containers are under test, and not only Shoal's swarm."""
         self.automatic: ProgramObserver = self._new_program_observer()
-        self.script = ScriptActivityTracker(self.log, self.automatic, self.fault_effects)
+        self.durability = DurabilityDoubts(
+            testbed, self.docker, self.traffic, self.lifecycle.spared_files, lambda: self.scenario
+        )
+        self.script = ScriptActivityTracker(self.log, self.automatic, self.fault_effects, self.durability)
         self._is_finished = False
         self._aims: dict[int, dict[str, str]] = {}
         self._has_recovered = False
@@ -220,6 +224,7 @@ class Run:
             traffic=old.traffic + part.traffic,
             watch=old.watch | part.watch,
             judge=old.judge + part.judge,
+            data=old.data | part.data,
         )
         self._tests_containers |= bool(part.compose or part.judge or part.traffic or part.watch)
         self.parties.tests_programs |= has_user_programs_under_test(part)
@@ -277,6 +282,7 @@ class Run:
         self._has_recovered = self._is_finished = False
         self._tests_containers |= isinstance(step, model.ExecStep) or bool(source_of(step))
         only_step = model.Scenario(title="", timeline=(step,))
+        self.durability.add_step(step)
         self.parties.tests_programs |= has_user_programs_under_test(only_step)
         report_step_start(self.log, step, self.faults.active_faults())
         try:
@@ -378,6 +384,7 @@ class Run:
         done, output = log.steps_for_verdict(), await testbed.read_container_output()
         log.add_outcome(SHOAL_IS_SOUND.judged(testbed.collect_new_node_crashes()))
         evidence = RunObservations(
+            spared=await self.durability.record_gaps(),
             scenario=replace(self.scenario, timeline=tuple(step for step, _ in done)),
             is_simulated=testbed.world == "simulated",
             now=now,

@@ -16,7 +16,8 @@ from msgspec.structs import replace
 from shoal.judge.verdict import Finding, Verdict
 from shoal.scenario.automatic.disturbances import ApiRequest
 from shoal.scenario.automatic.observer import ProgramObserver
-from shoal.scenario.checks.at_risk import with_write_counts_around_faults
+from shoal.scenario.checks.at_risk import with_spared_files, with_write_counts_around_faults
+from shoal.scenario.play.durability import DurabilityDoubts
 from shoal.scenario.play.log import RunLog
 from shoal.scenario.results.fault_effects import FaultEffect
 from shoal.scenario.results.result import StepResult
@@ -37,7 +38,9 @@ class ScriptActivityTracker:
         log: RunLog,
         automatic: ProgramObserver,
         faults: Callable[[], Awaitable[Sequence[FaultEffect]]],
+        durability: DurabilityDoubts,
     ) -> None:
+        self._durability = durability
         self._log, self._automatic, self._faults = log, automatic, faults
         self._unread: dict[WorkloadRunner, WorkloadResult] = {}
         self.tests_containers = False
@@ -71,6 +74,7 @@ class ScriptActivityTracker:
     def mark_script_tests_containers(self) -> None:
         """Record that the script tests containers, so a fault is effective only if it affects containers."""
         self.tests_containers = True
+        self._durability.add_check()
 
     def mark_container_exit_seen(self, container: str) -> None:
         """Record that the script has seen a container exit, which the script then judges itself."""
@@ -124,7 +128,7 @@ class ScriptActivityTracker:
         That verdict says whether operations succeed again after the faults. It also counts for the whole run.
         """
         works_again = await self._automatic.finish_workload(workload)
-        result = workload.judge_operations()
+        result = with_spared_files(workload.judge_operations(), await self._durability.record_gaps())
         faults = [
             fault
             for fault in self.faults_required_to_have_effect(await self._faults())

@@ -40,6 +40,7 @@ from shoal.scenario.schema.targets import are_simultaneous
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 from shoal.scenario.validation.data_folders import has_data_folders
+from shoal.scenario.validation.durability import watches_volumes
 from shoal.scenario.worlds.testbed import Testbed, Unsupported
 
 SLOW_MACHINE = "the machine was busy"
@@ -109,6 +110,7 @@ class TimelinePlayer:
     async def play(self, until: float = math.inf, project: StartProject | None = None) -> Result:
         """Play the scenario to its end, or to time ``until``."""
         run, is_whole = self._run, False
+        run.docker.watches_volumes = self._testbed.world == "live" and watches_volumes(self._scenario)
         try:
             deployment = self._deployment or await deploy(self._scenario, self._testbed, run.docker, project)
             self._testbed.start_scenario_clock()
@@ -186,7 +188,7 @@ class TimelinePlayer:
         await run.start_observers_and_traffic()
         run.tasks.start(self._report_progress(), "progress")
         run.tasks.start(self._early_end.watch(), "early end")
-        if self._scenario.installed or has_data_folders(self._scenario):
+        if self._scenario.installed or has_data_folders(self._scenario) or run.docker.watches_volumes:
             run.tasks.start(self._await_end_of_first_start(), "first start")
         await self._execute_steps()
         if self._left_out and not any(fault.step.id in self._until for fault in run.faults.faults.values()):

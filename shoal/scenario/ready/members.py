@@ -13,11 +13,11 @@ from msgspec.structs import replace
 
 from shoal.machine import timeouts
 from shoal.scenario.docker.client import DockerClient, ok
-from shoal.scenario.docker.processes import read_processes
+from shoal.scenario.docker.processes import read_processes, read_unwatched_files
 from shoal.scenario.docker.stores import Login, Member, WorkloadStore
 from shoal.scenario.ready.access import ServerAccess
 from shoal.scenario.ready.outer_settings import read_outer_settings
-from shoal.scenario.ready.programs import data_places, server_processes
+from shoal.scenario.ready.programs import CLOSES_DATA_FILES, data_places, server_processes
 from shoal.scenario.ready.session import NoEffect, Session
 from shoal.scenario.schema.background import ScenarioTraffic
 from shoal.scenario.schema.containers import normalize_folder_paths
@@ -101,5 +101,8 @@ class MemberSearch:
         data = normalize_folder_paths(self._docker.containers[name].spec.data)
         asked = await access.call(name, [member.login], lambda server: server.read_settings())
         outer = await read_outer_settings(system, name, processes, self._testbed, self._docker)
-        places = tuple(data_places(system, name, processes, inspected, data))
+        written = await read_unwatched_files(self._docker, name) if system in CLOSES_DATA_FILES else None
+        places = tuple(
+            data_places(system, name, processes, inspected, data, written.ages_s if written else ())
+        )
         return dataclasses.replace(member, places=places, settings=(asked.result.value or {}) | outer)

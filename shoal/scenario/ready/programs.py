@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from shoal.node.model.access import is_path_in_folders
@@ -34,9 +34,11 @@ DATA_FILES = {
     "mysql": _MYSQL_FILES,
     "nats": r"(.*/jetstream)/[^/]+/(?:streams|_js_)/.+",
     "postgres": r"(.*?)/(?:pg_wal/)?[0-9A-F]{24}",
-    "zookeeper": r"(.*/version-2)/log\.[0-9a-f]+",
+    "zookeeper": r"(.*/version-2)/(?:log|snapshot)\.[0-9a-f]+",
 }
-"""Matches the open files that a server syncs before it confirms a write. The group is their data folder."""
+"""Matches the files from which a server recovers its confirmed writes. The group is their data folder."""
+CLOSES_DATA_FILES = ("zookeeper",)
+"""These servers can have a data folder in which they keep no file open."""
 REDIS_BUS_OFFSET = 10_000
 """By default, a member of Redis Cluster talks to its peers at its own port plus this number."""
 WORKS_IN_DATA_FOLDER = ("postgres", "redis")
@@ -70,13 +72,18 @@ def ports_to_try(system: str, container: ContainerProcesses) -> list[int]:
 
 
 def data_places(
-    system: str, name: str, container: ContainerProcesses, inspected: Mapping[str, Any], data: Sequence[str]
+    system: str,
+    name: str,
+    container: ContainerProcesses,
+    inspected: Mapping[str, Any],
+    data: Sequence[str],
+    closed_files: Iterable[str] = (),
 ) -> list[DataPlace]:
     """Return where a container's server keeps its data. ``data`` are the folders that the scenario names."""
     servers, folders = server_processes(system, container), []
     if system in WORKS_IN_DATA_FOLDER:
         folders += [process.folder for process in servers if process.ports]
-    for file in (file for process in servers for file in process.written_files):
+    for file in (*(file for process in servers for file in process.written_files), *closed_files):
         if system in DATA_FILES and (found := re.fullmatch(DATA_FILES[system], file)):
             folders.append(found[found.lastindex or 0])
     places = []

@@ -8,6 +8,7 @@ from shoal.scenario.schema.chaos_kinds import RecipeKind, ScenarioChaos
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.schema.roles import is_role, listed_candidates
 from shoal.scenario.validation.data_folders import has_data_folders
+from shoal.scenario.validation.durability import watches_volumes
 from shoal.scenario.validation.needs import unmet_engine_requirements
 
 DISK_KINDS: dict[RecipeKind, str] = {"power-failure": "power failures", "crash-point": "crash points"}
@@ -110,8 +111,9 @@ def disk_model_notes(chaos: ScenarioChaos, scenario: Scenario) -> list[str]:
 
 
 def has_real_disks(scenario: Scenario) -> bool:
-    """Return whether a scenario has data folders and cannot run in the simulator, whose disks are virtual."""
-    return has_data_folders(scenario) and bool(unmet_engine_requirements(scenario, "simulator"))
+    """Return whether a scenario has watched volumes, and cannot run in the simulator with its own disks."""
+    has_disks = has_data_folders(scenario) or watches_volumes(scenario)
+    return has_disks and bool(unmet_engine_requirements(scenario, "simulator"))
 
 
 def container_has_data_folder(scenario: Scenario, container: str) -> bool:

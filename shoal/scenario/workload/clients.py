@@ -177,11 +177,7 @@ class WorkloadRunner:
 
     def judge_operations(self, *, finds_all_bugs: bool = False) -> WorkloadResult:
         """Check the operations recorded so far against the workload's model, and return the result."""
-        faults = (fault for fault in self._faults.faults.values() if fault.began >= self._recording.began)
-        failures = [bool(fault.losses) for fault in faults if fault.losses is not None]
-        return judge_workload(
-            replace(self._recording, power_failures=failures), finds_all_bugs=finds_all_bugs
-        )
+        return judge_workload(self._recording, finds_all_bugs=finds_all_bugs)
 
     async def try_write(self, container: str) -> OperationResult:
         """Attempt one write from a container, to see whether the system accepts writes again.

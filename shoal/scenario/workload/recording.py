@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from shoal.judge.by_model.terms import FinalState
@@ -28,8 +27,6 @@ class WorkloadRecording:
     """Why the clients stopped early, or never started."""
     cannot_be_judged: bool = False
     """Whether the history is unreliable: data of an earlier run may be left, or a client printed junk."""
-    power_failures: Sequence[bool] = ()
-    """For each power failure during the workload, whether it hit a data folder."""
     recovery: Verdict = field(default_factory=Verdict)
     """The verdict on the key `recovery`. Its reasons do not yet begin with the workload's name."""
     notes: dict[str, None] = field(default_factory=dict)

@@ -134,9 +134,6 @@ def _summary_sentence(
         return findings[0].sentence
     if undecided:
         return f"not decided: {undecided[0]}"
-    if recording.power_failures and not any(recording.power_failures):
-        caveat = "no unsynced data were at risk, because the power failure hit no `data` folder"
-        return f"{judged.sentence}; {caveat}"
     return judged.sentence
 
 

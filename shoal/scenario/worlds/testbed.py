@@ -100,6 +100,8 @@ class PowerFailureDataLoss:
     """Returns the first paths in the container that are known to have lost a change."""
     why_not_tried: str = ""
     """A sentence on why the engine has only killed the container; "" if it has cut the power."""
+    has_writes: bool = True
+    """Whether the container has written to one of the volumes that lost power."""
 
 
 class ArmedCrashPoint(Protocol):

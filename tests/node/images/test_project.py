@@ -198,7 +198,7 @@ timeline:
     assert "w-1 on node-2: down for" in said
     assert re.search(r"cut node-1 \| node-2 for 1s: touched \d+ packet", said)
     assert re.search(r"touched at least \d+ packets; on node-2 it ended at", said)
-    assert "touched 1 container; real programs keep what they wrote and did not sync" in said
+    assert "touched 1 container" in said
 
 
 def test_a_wrong_clock_for_a_real_program_is_no_pass(sh: Terminal, tmp_path: Path) -> None:

@@ -54,7 +54,7 @@ def test_the_output_of_a_finding_follows_the_time_of_its_harm():
 @pytest.mark.parametrize("is_rare", [False, True])
 def test_a_loss_that_needs_the_strict_disk_model_says_so(is_rare):
     fault = Fault(0, KillStep(at=11, container="db"), 11, frozenset(), 12)
-    fault.losses = [SimpleNamespace(needs_strict_model=lambda: is_rare)]
+    fault.losses = {"db": SimpleNamespace(needs_strict_model=lambda: is_rare)}
     assert append_disk_fault_remarks(LOSS, [fault], NO_FIRST_START).sentence.endswith(STRICT) == is_rare
 
 

@@ -268,7 +268,7 @@ def test_the_error_of_a_differing_replica_is_quoted(kind, clients, is_quoted):
 @cases(API_PATHS)
 def test_what_the_requests_of_a_script_suspend(given, expected):
     subject = observer()
-    tracker = ScriptActivityTracker(None, subject, returns([]))
+    tracker = ScriptActivityTracker(None, subject, returns([]), None)
     for path in given:
         tracker.record_api_request("POST", f"/v1.44/{path}", {"Container": "web"})
         subject.testbed.at += 1

@@ -1,0 +1,45 @@
+"""Lists the files that a container has written. The caller is chrooted into the container (archives.py)."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import os
+import stat
+import time
+from collections.abc import Iterator, Sequence
+
+from . import files
+
+ENTRIES_MAX = 200_000
+"""How many names of one mount are read. A larger mount counts as written."""
+FILES_MAX = 20_000
+
+
+def list_written_files(changed: Sequence[str], mounts: Sequence[str], since_s: float) -> dict[str, float]:
+    """Return the age in seconds of each file among ``changed``, and of those that have changed in ``mounts``.
+
+    In a mount, only changes after the Unix time ``since_s`` count. Mounts within it are not searched.
+    """
+    own = (found for path in changed if not os.path.ismount(path) for found in _if_changed(path, 0.0))
+    mounted = (found for mount in mounts for found in _changed_in_mount(mount, since_s))
+    modified_s = dict(itertools.islice(itertools.chain(own, mounted), FILES_MAX))
+    now_s = time.time()
+    return {os.fsencode(path).decode(errors="replace"): now_s - at for path, at in modified_s.items()}
+
+
+def _changed_in_mount(mount: str, since_s: float) -> Iterator[tuple[str, float]]:
+    yield from _if_changed(mount, since_s)
+    for count, entry in enumerate(files.walk(mount, into_mounts=False)):
+        if count == ENTRIES_MAX:
+            yield mount, since_s
+            return
+        yield from _if_changed(entry.path, since_s)
+
+
+def _if_changed(path: str, since_s: float) -> Iterator[tuple[str, float]]:
+    """Yield the path and the time of its last change, if it is a regular file that has changed since then."""
+    with contextlib.suppress(OSError):  # it was removed meanwhile
+        status = os.lstat(path)
+        if stat.S_ISREG(status.st_mode) and status.st_mtime >= since_s:
+            yield path, status.st_mtime

@@ -1,0 +1,150 @@
+"""Finds the files that a power failure could not reach, and records a gap if a check may have relied on them.
+
+Real programs lose unsynced data only in watched volumes. Their other files survive, whether synced or not.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+
+from shoal.node.model.access import is_path_in_folders
+from shoal.node.model.gaps import Gap
+from shoal.scenario.docker.client import DockerClient
+from shoal.scenario.docker.processes import read_processes, read_unwatched_files
+from shoal.scenario.faults.record import Fault, FaultHistory
+from shoal.scenario.results.fault_effects import list_paths
+from shoal.scenario.worlds.testbed import Testbed
+
+NO_DATA_FOLDERS = ("/dev", "/etc", "/run", "/var/cache", "/var/log", "/var/run")
+NO_DATA_FILES = (
+    "*.pid",
+    "*.lock",
+    "*.pyc",
+    "*/.*_history",
+    "*/.cache/*",
+    "*/.mongodb/*",
+    "*/.npm/*",
+    "*/hsperfdata_*/*",
+)
+"""What runtimes and command-line clients leave behind."""
+START_S = 3.0
+"""How long after its start a container may still be writing its configuration."""
+FILES_SHOWN = 3
+
+
+@dataclass(frozen=True, slots=True)
+class _Listing:
+    """The unwatched files of a container at one moment. Times are seconds since the start of the run."""
+
+    started: float
+    modified: dict[str, float]
+    open_files: Collection[str]
+
+    def files_with_data(self, *, has_watched_data: bool) -> list[str]:
+        """Return the files that may hold data.
+
+        If a container has data in watched volumes, only the files count that it keeps writing.
+        """
+        files = [path for path in sorted(self.modified) if _may_hold_data(path)]
+        if not has_watched_data:
+            return files
+        return [path for path in files if self._is_in_use(path) and "/logs/" not in path]
+
+    def _is_in_use(self, path: str) -> bool:
+        modified = self.modified[path]
+        is_from_start = modified < 0 or self.started <= modified < self.started + START_S
+        return path in self.open_files or not is_from_start
+
+
+def _may_hold_data(path: str) -> bool:
+    if is_path_in_folders(path, *NO_DATA_FOLDERS):
+        return False
+    return not any(fnmatchcase(path, pattern) for pattern in NO_DATA_FILES)
+
+
+class SparedFiles:
+    """Knows which files the containers of a run have written beyond the reach of its power failures."""
+
+    def __init__(self, testbed: Testbed, docker: DockerClient, faults: FaultHistory) -> None:
+        self._testbed, self._docker, self._faults = testbed, docker, faults
+        self.is_wanted = False
+        """Whether the run is known to check data, so that it pays to look before each kill of a host."""
+        self._listings: dict[str, _Listing] = {}
+        """For each container, its files before the latest kill of its host."""
+
+    async def look_before_kill(self, node: str) -> None:
+        """List the files of a host's containers, which may be gone or changed when the run ends."""
+        if not self.is_wanted:
+            return
+        names = [name for name, placed in self._docker.containers.items() if placed.node == node]
+        for name, listing in zip(names, await asyncio.gather(*map(self._list_files, names)), strict=True):
+            if listing is not None:
+                self._listings[name] = listing
+
+    async def find_gaps(self, known: Collection[str]) -> list[Gap]:
+        """Return a gap for each container that has come back from a power failure with unreached files.
+
+        The containers ``known`` are left out, because it is known where they keep their data.
+        """
+        gaps = []
+        for name, faults in self._power_failures_by_container().items():
+            if name not in known:
+                gaps += await self._find_gaps_of(name, faults)
+        return gaps
+
+    async def _find_gaps_of(self, name: str, faults: list[Fault]) -> list[Gap]:
+        losses = [fault.losses[name] for fault in faults if name in fault.losses]
+        if reasons := [loss.why_not_tried for loss in losses if loss.why_not_tried]:
+            return [Gap("dropped", reasons[0])]
+        latest = await self._list_files(name)
+        if latest is not None and latest.started < faults[0].began:
+            return []  # it has stayed down, so nobody has read its files
+        listing = self._listings.get(name, latest)
+        if listing is None and self._can_ask(name):
+            what = f"the host of {name} has not told which files its power failure could reach"
+            return [Gap("dropped", what, "start the cluster again, and repeat the run")]
+        if listing is None:
+            return []
+        files = listing.files_with_data(has_watched_data=any(loss.has_writes for loss in losses))
+        if not files:
+            return []
+        return [
+            Gap(
+                "dropped",
+                f"a power failure could lose nothing of {list_paths(files, len(files), FILES_SHOWN)} "
+                f"in {name}, whether synced or not",
+                "name the folder in `data`",
+            )
+        ]
+
+    def _power_failures_by_container(self) -> dict[str, list[Fault]]:
+        failures: dict[str, list[Fault]] = {}
+        for fault in self._faults.faults.values():
+            if fault.ended is not None:
+                for name in fault.powerless:
+                    failures.setdefault(name, []).append(fault)
+        return failures
+
+    def _can_ask(self, name: str) -> bool:
+        """Return whether a host can list a container's files. In the simulator, all of them lose data."""
+        placed = self._docker.containers.get(name)
+        if self._testbed.world == "simulated" or placed is None:
+            return False
+        return not self._faults.is_node_unavailable(placed.node)
+
+    async def _list_files(self, name: str) -> _Listing | None:
+        if not self._can_ask(name):
+            return None
+        files = await read_unwatched_files(self._docker, name)
+        if files is None:
+            return None
+        now = self._testbed.now()
+        modified = {path: now - age_s for path, age_s in files.ages_s.items()}
+        open_files = set()
+        if modified:
+            processes = (await read_processes(self._docker, name)).processes
+            open_files = {path for process in processes for path in process.written_files}
+        return _Listing(now - files.started_ago_s, modified, open_files)

@@ -1,0 +1,89 @@
+"""No check of durability passes after a power failure that could lose nothing."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+
+import pytest
+
+import shoal
+
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("fuse", "further_ids", "crun")]
+
+KILL = {"at": "1s", "do": "kill", "node": "node-2", "for": "500ms"}
+WRITE = "import os, sys; f = open(sys.argv[1], 'w'); f.write('7' * 9000); f.flush()"
+
+
+@pytest.fixture
+def play(tmp_path):
+    def run(services, engine="play", **scenario):
+        (tmp_path / "compose.yaml").write_text(json.dumps({"services": services, "volumes": {"kept": {}}}))
+        head = {"title": "t", "compose": "compose.yaml", "nodes": 2, "place": {"db": "node-2"}}
+        (tmp_path / "s.yaml").write_text(json.dumps(head | scenario))
+        command = [sys.executable, "-m", "shoal", engine, "s.yaml", "--json"]
+        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+        assert done.stdout, done.stderr
+        return json.loads(done.stdout)
+
+    return run
+
+
+def play_redis(play, sync, volumes, engine="play", **scenario):
+    command = f"redis-server --dir /srv --appendonly yes --appendfsync {sync} --save '' --protected-mode no"
+    server = {"image": "redis:built-in", "command": command, "volumes": volumes, "restart": "always"}
+    return play(
+        {"db": server},
+        engine,
+        traffic=[{"system": "redis", "model": "set", "from": "client", "to": "db", "settle": "10s"}],
+        timeline=[{"at": "0s", "do": "wait", "until": "write"}, KILL],
+        **scenario,
+    )
+
+
+@pytest.mark.parametrize("engine", ["play", "sim"])
+@pytest.mark.parametrize(("sync", "verdict"), [("no", "failed"), ("always", "passed")])
+def test_a_volume_loses_unsynced_data_without_the_key_data(play, sync, verdict, engine, request):
+    if engine == "sim":
+        request.getfixturevalue("guest_kernel")
+    result = play_redis(play, sync, ["kept:/srv"], engine)
+    assert result["verdict"] == verdict, result["failures"]
+
+
+@pytest.mark.parametrize("volumes", [[], ["./mine:/srv"]], ids=["own layer", "bind mount"])
+def test_a_workload_whose_files_are_out_of_reach_is_undecided(play, volumes, tmp_path):
+    (tmp_path / "mine").mkdir()
+    (tmp_path / "mine").chmod(0o777)
+    result = play_redis(play, "no", volumes)
+    assert result["verdict"] == result["workloads"][0]["verdict"] == "undecided"
+    assert "could lose nothing of /srv/appendonlydir/" in result["undecided"][0]
+    assert result["undecided"][0].endswith("name the folder in `data`")
+
+
+@pytest.mark.parametrize(
+    ("file", "data", "verdict"),
+    [("/tmp/n", {}, "undecided"), ("/tmp/n", {"db": []}, "passed"), ("/tmp/n.pid", {}, "passed")],
+)
+def test_a_command_that_reads_a_file_back_is_a_check_of_durability(play, file, data, verdict):
+    server = {"image": "python:built-in", "command": "sleep infinity", "restart": "always", "init": True}
+    write = {"at": "0s", "do": "exec", "container": "db", "command": ["python3", "-c", WRITE, file]}
+    read = {"at": "2s", "do": "exec", "container": "db", "command": ["test", "-s", file], "within": "60s"}
+    result = play({"db": server}, data=data, timeline=[write | {"blocks": True}, KILL, read])
+    assert result["verdict"] == verdict, result["failures"]
+
+
+def test_a_script_is_undecided_if_data_names_only_one_of_two_folders():
+    server = "import time; f = open('/tmp/snapshot', 'w'); print('ready', flush=True); time.sleep(999)"
+
+    def script():
+        with shoal.live(nodes=1) as swarm:
+            db = swarm.run("db", "python", "-c", server, image="python", data="/data")
+            db.wait_for_log("ready")
+            db.execute("python", "-c", WRITE, "/data/log")
+            swarm.do("kill", container="db", power=True)
+            db.start()
+            swarm.wait_until(lambda: [line.text for line in db.logs] == ["ready", "ready"])
+
+    with pytest.raises(shoal.Undecided, match="could lose nothing of /tmp/snapshot in db"):
+        script()
