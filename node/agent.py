@@ -38,6 +38,7 @@ from .containers.connect import ContainerNetworkConnector
 from .containers.container_records import ContainerRecordStore
 from .containers.containers import Containers
 from .containers.execs import ContainerExecManager
+from .containers.gaps import ContainerGapReporter
 from .containers.instances import ContainerInstanceRegistry
 from .containers.migration import migrate_containers
 from .containers.node_restart import STOP_TIMEOUT_S, kill_containers, restore_containers, stop_containers
@@ -293,6 +294,9 @@ class Agent:
         self.simulated.clock_of = clock.clock_for_container
         is_live = deps.new_runtime is not None
         self.machine.host.stack.tcp.sends_super_frames = self.simulated.sends_super_frames = is_live
+        gaps = ContainerGapReporter(self.config.name, self.telemetry)
+        if is_live:  # the simulator records these itself, with another remedy
+            self.simulated.report_gap = gaps.on_unsupported_usage
         lan_link = FaultyLanLink(self.faults, deps.clock, self.counters)
         uplink = LanUplink(self.config, self.machine, lan_link, self.site.build_machine_link())
         self.outside = _build_port_publisher(self, uplink)
@@ -330,7 +334,7 @@ class Agent:
         self.images = Images(self.own, deps.content, self.events)
         self.transfers = ImageTransferManager(self.images, deps.content, None, self.telemetry)
         self.containers = Containers(
-            records, instances, self.supervisor, sandboxes, volumes, self.images, find, clock, rng
+            records, instances, self.supervisor, sandboxes, volumes, self.images, find, clock, rng, gaps
         )
         next_tasks = TaskContainerSpecPredictor(self.transfers, self.swarm_cache, self.config.name)
         self.containers.access = AccessLimitChecker(records, volumes, next_tasks.tasks_mounting_volume)

@@ -33,6 +33,7 @@ from ..model.reference import parse_image_reference
 from .account import BuildAccount
 from .build import PROXIES, BuildOptions, DockerfileBuild
 from .context import BuildContext, open_context
+from .inline_dockerfile import refuse_inline_dockerfile
 from .running import RunInstructionExecutor
 from .settings import apply_dockerfile_changes
 
@@ -98,7 +99,9 @@ class ImageBuilder:
         template = replace(options.container, environment=tuple(proxies), access_limit=self.limit)
         async with self.content.open_operation_runner() as lease:
             files = lease.build_files
-            context = await open_context(files, await files.unpack_context(archive), options.dockerfile)
+            folder = await files.unpack_context(archive)
+            refuse_inline_dockerfile(files, folder, options.tags, options.labels)
+            context = await open_context(files, folder, options.dockerfile)
             runner = RunInstructionExecutor(
                 self.containers, self.programs, self.content, lease, template, report_progress
             )

@@ -45,6 +45,7 @@ from .defaults import (
     with_image_defaults,
     with_log_and_swap_defaults,
 )
+from .gaps import ContainerGapReporter, name_for_user
 from .instances import ContainerInstance, ContainerInstanceRegistry
 from .mounts import requested_mounts
 from .resources import apply_update, check_resources
@@ -72,6 +73,7 @@ class Containers:
     _find_network: Callable[[str], NetworkRecord]
     _clock: Clock
     _rng: random.Random
+    _gaps: ContainerGapReporter
 
     def __post_init__(self) -> None:
         self.check_spec, self.check_resources, self.arguments_of = check_spec, check_resources, arguments_of
@@ -124,7 +126,8 @@ class Containers:
         )
         joined = find_namespace_owner(spec.network_mode, self._records)
         runtime, notice = await self._instances.runtimes.choose_for_container(spec, image, mounts, joined)
-        spec, warnings = runtime.drop_unsupported_options(spec)
+        asked = spec
+        spec, warnings = runtime.drop_unsupported_options(asked)
         identity = new_id(self._rng, random_local_object_id, f"container {name or 'without a name'}")
         container = ContainerRecord(
             id=identity,
@@ -143,6 +146,9 @@ class Containers:
         new_volumes = await self._records.add(container, volumes)
         await self._volumes.create_volume_directories(new_volumes)
         self._supervisor.emit(container, "create")
+        self._gaps.record(runtime.gaps_of_options(name_for_user(container), asked))
+        if notice:
+            self._gaps.on_stub_in_place_of_program(container)
         notices = _deduplicate_user_notices(self._shown_notices, notice)
         if record.id in catalogue.built_in_image_records() and (
             stand_in := catalogue.stand_in_warning(parse_image_reference(spec.image), image)
@@ -308,6 +314,7 @@ class Containers:
             except (Conflict, Failed) as error:
                 raise type(error)(f"Cannot update container {container.id}: {error}") from None
         self._supervisor.emit(container, "update")
+        self._gaps.record(runtime.gaps_of_options(name_for_user(container), asked))
         return warnings
 
     async def pause(self, term: str) -> None:

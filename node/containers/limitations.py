@@ -5,6 +5,7 @@ from __future__ import annotations
 from ..interfaces import Telemetry
 from ..model.container import ContainerRecord
 from ..runtime.signals import SIGKILL, SIGTERM
+from .gaps import name_for_user
 from .instances import ContainerInstance
 
 NO_FAILURE = (0, 128 + SIGKILL, 128 + SIGTERM)
@@ -18,10 +19,7 @@ class LimitationReporter:
 
     def log(self, container: ContainerRecord, limitation: str) -> None:
         """Record that a container has failed at a limitation."""
-        name = container.spec.labels.get("com.docker.swarm.service.name") or container.spec.labels.get(
-            "com.docker.compose.service", container.name
-        )
-        self._telemetry.emit("container.hit_limitation", name=name, limitation=limitation)
+        self._telemetry.emit("container.hit_limitation", name=name_for_user(container), limitation=limitation)
 
     def on_exit(self, container: ContainerRecord, instance: ContainerInstance, exit_code: int) -> str:
         """Report and return the limitation of a program that has failed; "" if there is none."""

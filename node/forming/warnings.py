@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ..interfaces import Telemetry
+from ..model.gaps import EVENT, Gap
 from ..model.member import Member
 from ..model.swarm import CaConfig, Raft, SwarmRecord, SwarmSpec
 from ..state.store_cache import StoreCache
@@ -47,20 +48,26 @@ class IgnoredSwarmSettingReporter:
             for text in self._logged:
                 if text not in logged:
                     self._telemetry.emit("swarm.setting_ignored", reason=text)
+                    if text in self._ignored_settings():
+                        self._telemetry.emit(EVENT, **Gap("dropped", text, "leave it out").as_event_fields())
+
+    def _ignored_settings(self) -> list[str]:
+        swarm = self._cache.view.swarm
+        ignored = [] if swarm is None else list(_ignored_setting_warnings(swarm.spec))
+        if self._data_path.address:
+            ignored.append("--data-path-addr has no effect: VXLAN uses the host's underlay address")
+        return ignored
 
     def _current_warnings(self) -> Iterator[str]:
         view, port = self._cache.view, self._data_path.current_udp_port
         if not self._cache.is_present:
             return
-        if view.swarm is not None:
-            yield from _ignored_setting_warnings(view.swarm.spec)
-            if view.swarm.data_port != port:
-                yield (
-                    f"this host uses data path port {port}, not {view.swarm.data_port}: "
-                    "its own settings say so, or it joined with an earlier Shoal"
-                )
-        if self._data_path.address:
-            yield "--data-path-addr has no effect: VXLAN uses the host's underlay address"
+        yield from self._ignored_settings()
+        if view.swarm is not None and view.swarm.data_port != port:
+            yield (
+                f"this host uses data path port {port}, not {view.swarm.data_port}: "
+                "its own settings say so, or it joined with an earlier Shoal"
+            )
         if others := sorted(member.name for member in view.members.values() if member.data_port != port):
             yield (
                 f"overlays do not reach {', '.join(others)}: the data path port there is not {port}. "

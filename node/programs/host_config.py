@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from ..errors import Failed
 from ..model.container import ContainerSpec
+from ..model.gaps import Gap
 from ..runtime.capabilities import DEFAULT, EVERY
+from ..runtime.limits import limits_in
 from ..stack.stack import IpStack
 from . import sysctl
 from .kernel_files import FORWARDING, path_of_sysctl
@@ -29,6 +31,8 @@ WITHOUT_EFFECT = {
     "SecurityOpt": "--security-opt",
 }
 """HostConfig fields that have no effect on stub programs, with the CLI options that set them."""
+RESTRICTIONS = ("--read-only", "--cap-drop", "--ulimit", "--security-opt")
+"""Those of the options that take something away from a program. The others give it something."""
 
 
 def ignored_option_warnings(spec: ContainerSpec) -> Sequence[str]:
@@ -36,6 +40,20 @@ def ignored_option_warnings(spec: ContainerSpec) -> Sequence[str]:
 
     The result is a list with that single warning, or an empty list if no option is ignored.
     """
+    ignored = [*_ignored_options(spec), *limits_in(spec.host_config).values()]
+    return [f"Without effect in an emulated container: {', '.join(ignored)}"] if ignored else []
+
+
+def gaps_of_options(name: str, spec: ContainerSpec) -> Iterator[Gap]:
+    """Yield a gap for each option that the emulated container ``name`` ignores."""
+    limits = limits_in(spec.host_config).values()
+    for option in (*_ignored_options(spec), *limits):
+        what = f"{option} has no effect on the emulated container {name}"
+        is_restriction = option in RESTRICTIONS or option in limits
+        yield Gap("dropped" if is_restriction else "lacking", what, "leave it out, or run real programs")
+
+
+def _ignored_options(spec: ContainerSpec) -> list[str]:
     host = spec.host_config
     given = {
         **host,
@@ -44,8 +62,7 @@ def ignored_option_warnings(spec: ContainerSpec) -> Sequence[str]:
         "CapDrop": _ignored_capabilities(host.get("CapDrop") or ()),
         "IpcMode": host.get("IpcMode") not in (None, "", "private", "shareable"),
     }
-    idle = [option for key, option in WITHOUT_EFFECT.items() if given.get(key)]
-    return [f"Without effect in an emulated container: {', '.join(idle)}"] if idle else []
+    return [option for key, option in WITHOUT_EFFECT.items() if given.get(key)]
 
 
 def apply_sysctls(spec: ContainerSpec, stack: IpStack) -> None:

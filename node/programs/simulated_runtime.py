@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import posixpath
 import random
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -19,6 +19,7 @@ from ..errors import Failed, InvalidParameter, NodeError
 from ..interfaces import Clock
 from ..model import times
 from ..model.container import IMPOSSIBLE_PIDS, ContainerRecord, ContainerSpec, DockerTopRow, ExecSpec
+from ..model.gaps import Gap
 from ..model.mount import MountPoint
 from ..model.output import STDERR, STDOUT
 from ..model.processes import ContainerProcesses
@@ -280,6 +281,9 @@ class SimulatedRuntime:
 
     def drop_unsupported_options(self, spec: ContainerSpec) -> tuple[ContainerSpec, Sequence[str]]:
         return spec, host_config.ignored_option_warnings(spec)
+
+    def gaps_of_options(self, name: str, spec: ContainerSpec) -> Iterator[Gap]:
+        return host_config.gaps_of_options(name, spec)
 
     def new_sandbox(self, name: str) -> Sandbox:
         sandbox = Sandbox(name, self._clock, self._rng, self._counters)

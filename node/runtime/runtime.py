@@ -9,12 +9,13 @@ Sources: opencontainers/runtime-spec (runtime.md), moby daemon/start.go.
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, Protocol
 
 from ..errors import Failed, InvalidParameter, NodeError
 from ..model.container import ContainerRecord, ContainerSpec, DockerTopRow, ExecSpec
+from ..model.gaps import Gap
 from ..model.mount import MountPoint, VolumeRecord
 from ..model.processes import ContainerProcesses, UnwatchedFiles
 from ..stack.sandbox import Sandbox
@@ -255,6 +256,9 @@ class Runtime(Protocol):
 
         Return the resulting spec, and warnings for the user. Raises InvalidParameter.
         """
+
+    def gaps_of_options(self, name: str, spec: ContainerSpec) -> Iterator[Gap]:
+        """Yield a gap for each option of the container ``name`` that has no effect."""
 
     def new_sandbox(self, name: str) -> Sandbox:
         """Create the network sandbox of a container."""

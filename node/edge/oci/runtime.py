@@ -12,7 +12,7 @@ import json
 import math
 import random
 from base64 import b64encode
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -29,6 +29,7 @@ from ...errors import Failed, InvalidParameter, NodeError, TimedOut, Unavailable
 from ...host_kernel.parts import HostParts
 from ...interfaces import Clock
 from ...model.container import ContainerRecord, ContainerSpec
+from ...model.gaps import Gap
 from ...model.ids import short
 from ...model.mount import NAMESPACES, MountPoint
 from ...model.status import FastPathStatus
@@ -58,7 +59,7 @@ from .host_files import NO_NAMESPACES, EmulatedHostFileProvider, resolve_host_pa
 from .machine import MachineProperties
 from .own_id import OwnIdChooser, names_own_uid, tree_for_container
 from .settings import cgroup_limits
-from .supported import drop_unsupported_options
+from .supported import describe_withheld_capabilities, drop_unsupported_options, gaps_of_options
 from .task import RealContainerProcess
 
 PAUSE_S = 5.0
@@ -208,6 +209,9 @@ class CrunRuntime:
     def drop_unsupported_options(self, spec: ContainerSpec) -> tuple[ContainerSpec, Sequence[str]]:
         return drop_unsupported_options(spec, self._machine)
 
+    def gaps_of_options(self, name: str, spec: ContainerSpec) -> Iterator[Gap]:
+        return gaps_of_options(name, spec.host_config, self._machine)
+
     def new_sandbox(self, name: str) -> Sandbox:
         directory = self.container_directory(name)
         return NetworkNamespaceSandbox(
@@ -303,6 +307,8 @@ class CrunRuntime:
             raise MachineLimitation(closed[0])
         if foreign := await self._foreign_folders(container):
             program.on_limitation(foreign[0])
+        if withheld := describe_withheld_capabilities(host, self._machine):
+            program.on_limitation(f"{withheld}. Run Shoal as an ordinary user")
         tree, user = await self._mount_root(keeper, program, directory)
         chooser = OwnIdChooser(container, keeper, self._bind_sources)
         if await chooser.convert_if_needed(directory, user.uid):

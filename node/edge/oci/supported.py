@@ -5,14 +5,16 @@ Source: moby daemon/daemon_unix.go (verifyPlatformContainerResources).
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 import msgspec
 
 from ...errors import InvalidParameter
 from ...model.container import ContainerSpec
+from ...model.gaps import Gap
 from ...runtime.capabilities import effective_capabilities
+from ...runtime.limits import limits_in
 from .confinement import allowed_capabilities
 from .machine import ULIMITS, MachineProperties
 
@@ -79,14 +81,28 @@ def drop_unsupported_options(
     if "Ulimits" in host:
         host["Ulimits"], raised = _cap_ulimits(host["Ulimits"], machine)
         warnings += raised
-    if withheld := [
-        name for name in effective_capabilities(host) if name not in allowed_capabilities(host, machine)
-    ]:
-        warnings.append(
-            f"The container does not get the capability {', '.join(withheld)}: it could change this machine, "
-            "because root has started Shoal"
-        )
+    if withheld := describe_withheld_capabilities(host, machine):
+        warnings.append(withheld)
     return msgspec.structs.replace(spec, host_config=host), warnings
+
+
+def describe_withheld_capabilities(options: Mapping[str, Any], machine: MachineProperties) -> str:
+    """Name the capabilities that a container asks for and does not get; "" if it gets all."""
+    allowed = allowed_capabilities(options, machine)
+    withheld = [name for name in effective_capabilities(options) if name not in allowed]
+    if not withheld:
+        return ""
+    return (
+        f"The container does not get the capability {', '.join(withheld)}: it could change this machine, "
+        "because root has started Shoal"
+    )
+
+
+def gaps_of_options(name: str, options: Mapping[str, Any], machine: MachineProperties) -> Iterator[Gap]:
+    """Yield a gap for each limit of the container ``name`` that this machine cannot enforce."""
+    for field, option in limits_in(options).items():
+        if field != "PidsLimit" or "pids" not in machine.supported_resource_limits:
+            yield Gap("dropped", f"this machine cannot enforce {option} of {name}", "remove that limit")
 
 
 def _cap_ulimits(

@@ -27,6 +27,8 @@ class SameHostRequirement:
     """What is different on several hosts; "" if they cannot start there."""
     needs_bridges: bool = False
     """Whether the networks must stay bridges, which requires all containers to be on a single host."""
+    is_restriction: bool = False
+    """Whether the key forbids something, which several hosts then allow."""
 
     @property
     def placement_advice(self) -> str:
@@ -147,6 +149,7 @@ def _requirements_from_networks(model: Model) -> Iterator[SameHostRequirement]:
                 f"the network {key} turns enable_icc off",
                 "that has no effect",
                 needs_bridges=True,
+                is_restriction=True,
             )
 
 

@@ -42,7 +42,14 @@ def _parse_compose_config(done: subprocess.CompletedProcess[str]) -> Mapping[str
         model = json.loads(done.stdout)
     except ValueError:
         return None
-    return model if isinstance(model, dict) and isinstance(model.get("services"), dict) else None
+    if not (isinstance(model, dict) and isinstance(model.get("services"), dict)):
+        return None
+    for service in model["services"].values():
+        for key, devices in service.get("blkio_config", {}).items():
+            if isinstance(devices, list):  # Compose prints "Path" and "Rate", and refuses to read those
+                lowered = [{name.lower(): value for name, value in device.items()} for device in devices]
+                service["blkio_config"][key] = lowered
+    return model
 
 
 def _as_paths(files: Path | Sequence[Path]) -> tuple[Path, ...]:

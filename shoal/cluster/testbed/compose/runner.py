@@ -40,6 +40,7 @@ from shoal.node.runtime import catalogue
 from shoal.node.text import without_terminal_codes
 from shoal.scenario.compose.binds import binds_of, declares_no_data
 from shoal.scenario.compose.data_mounts import DataMount, find_data_mounts
+from shoal.scenario.compose.gaps import gaps_of_project
 from shoal.scenario.compose.host_services import replica_definition_for_host
 from shoal.scenario.compose.names import NAME
 from shoal.scenario.compose.networks import subnets_of, subnets_overlap
@@ -195,6 +196,7 @@ class ComposeProjectRunner:
         project = self.project
         for warning in project.compatibility_warnings():
             self._warn(warning)
+        self._testbed.gaps().extend(gaps_of_project(project))
         with self.excusing_own_trouble():
             await self._prepare_hosts()
             for name, service in project.services_in_dependency_order.items():

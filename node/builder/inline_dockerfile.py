@@ -1,0 +1,54 @@
+"""Refuses the build of a Compose service that has `dockerfile_inline`.
+
+Without BuildKit, Compose drops that key, and asks for a build of the file Dockerfile. The request does not
+show that, but the Compose file is usually in the build context.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+
+from ..errors import InvalidParameter
+from ..images.content import BuildFileManager, Folder
+
+COMPOSE_LABEL = "com.docker.compose.image.builder"
+COMPOSE_FILES = tuple(
+    f"{name}{part}.{suffix}"
+    for name in ("compose", "docker-compose")
+    for part in ("", ".override")
+    for suffix in ("yaml", "yml")
+)
+KEY = "dockerfile_inline"
+
+
+def refuse_inline_dockerfile(
+    files: BuildFileManager, context: Folder, tags: Sequence[str], labels: Mapping[str, str]
+) -> None:
+    """Raise InvalidParameter if Compose asks for the image of a service whose Dockerfile it has dropped."""
+    if COMPOSE_LABEL not in labels:
+        return
+    for name in COMPOSE_FILES:
+        for service, image in _services_with_inline_dockerfile(files.read(context, name) or b""):
+            pattern = re.escape(image) if image else rf".+[-_]{re.escape(service)}"
+            if any(re.fullmatch(rf"{pattern}(:latest)?", tag) for tag in tags):
+                raise InvalidParameter(f"{service} has {KEY}, which needs BuildKit: put it into a file")
+
+
+def _services_with_inline_dockerfile(content: bytes) -> Iterator[tuple[str, str]]:
+    """Yield the name and the image, or "", of each service of a Compose file that has the key."""
+    if KEY.encode() not in content:
+        return
+    import yaml  # slow to import
+
+    try:
+        project = yaml.load(content, yaml.BaseLoader)  # noqa: S506 - makes only texts, lists and dicts
+    except (yaml.YAMLError, RecursionError):
+        return  # Compose has not read this file either
+    services = project.get("services") if isinstance(project, dict) else None
+    for name, service in services.items() if isinstance(services, dict) else ():
+        match service:
+            case {"build": {"dockerfile_inline": _}, "image": str(image)}:
+                yield name, image
+            case {"build": {"dockerfile_inline": _}}:
+                yield name, ""
