@@ -46,10 +46,12 @@ class IgnoredSwarmSettingReporter:
         if changes.of_record_types(SwarmRecord, Member):
             logged, self._logged = self._logged, tuple(self._current_warnings())
             for text in self._logged:
-                if text not in logged:
+                if text in logged:
+                    continue
+                if text in self._ignored_settings():
+                    self._telemetry.emit(EVENT, **Gap("dropped", text, "leave it out").as_event_fields())
+                else:
                     self._telemetry.emit("swarm.setting_ignored", reason=text)
-                    if text in self._ignored_settings():
-                        self._telemetry.emit(EVENT, **Gap("dropped", text, "leave it out").as_event_fields())
 
     def _ignored_settings(self) -> list[str]:
         swarm = self._cache.view.swarm

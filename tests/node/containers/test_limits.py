@@ -45,7 +45,8 @@ def test_inspect_follows_every_limit_that_update_changes() -> None:
             "PidsLimit": 50,
         }
         policy = {"RestartPolicy": {"Name": "always", "MaximumRetryCount": 0}}
-        assert await ask(world, "POST", "/containers/c1/update", {**changes, **policy}) == {"Warnings": None}
+        answer = await ask(world, "POST", "/containers/c1/update", {**changes, **policy})
+        assert answer == {"Warnings": ["Without effect in an emulated container: --pids-limit"]}
         shown = (await ask(world, "GET", "/containers/c1/json"))["HostConfig"]
         assert {key: shown[key] for key in (*changes, *policy)} == {**changes, **policy}
         await ask(world, "POST", "/containers/c1/update", {"CpuShares": 0, "PidsLimit": -1})
