@@ -29,6 +29,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from shoal.machine import timeouts
+from shoal.machine.processes import cpu_seconds_if_runnable
 from shoal.maelstrom.messages import LINE_BYTES_MAX
 from shoal.maelstrom.programs.launcher import (
     Execute,
@@ -143,7 +144,7 @@ class ShimChannel:
                 self._spent_s += min(POLL_S, time.monotonic() - begun)
             except TimeoutError:
                 # A program that waits for a processor is not charged for that time.
-                before, used_s = used_s, _cpu_seconds_if_runnable(self._pid)
+                before, used_s = used_s, cpu_seconds_if_runnable(self._pid)
                 self._spent_s += POLL_S if used_s is None else used_s - (used_s if before is None else before)
             if self._spent_s > self._timeout_s:
                 raise ProgramAborted(f"has computed for {self._timeout_s:.0f} s without waiting for anything")
@@ -162,20 +163,6 @@ class ShimChannel:
     def close(self) -> None:
         """Close the socket."""
         self._connection.close()
-
-
-def _cpu_seconds_if_runnable(pid: int) -> float | None:
-    """Return the CPU time of a process; None if it has no runnable thread (proc_pid_stat(5))."""
-    try:
-        whole, *threads = (
-            file.read_bytes().rpartition(b")")[2].split()
-            for file in (Path(f"/proc/{pid}/stat"), *Path(f"/proc/{pid}/task").glob("*/stat"))
-        )
-    except OSError:
-        return None
-    if all(fields[0] != b"R" for fields in threads):
-        return None
-    return (int(whole[11]) + int(whole[12])) / os.sysconf("SC_CLK_TCK")
 
 
 class VirtualTimeProgram:

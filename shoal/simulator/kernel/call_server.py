@@ -119,6 +119,8 @@ class SyscallServer:
             try:
                 size = connection.recv_into(buffer)
             except BlockingIOError:
+                if self._running.wait_while_starved():
+                    continue
                 self._streams.forward_unsent_output()
                 return self._abort_program(hang.describe_hang(self._running))
             except ConnectionResetError:

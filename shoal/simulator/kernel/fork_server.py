@@ -12,6 +12,7 @@ import socket
 import struct
 import sys
 import tempfile
+import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -21,6 +22,7 @@ import msgspec
 from shoal.decoding import prepared
 from shoal.linux import syscalls
 from shoal.machine import timeouts
+from shoal.machine.processes import cpu_seconds_if_runnable
 from shoal.node.errors import Failed, TimedOut
 from shoal.pools.process_pool import register_exit_callback
 from shoal.simulator.kernel import fork_server_start
@@ -47,6 +49,9 @@ PRELOADED = (
 """Modules that the fork server imports once, so that programs get them at no cost."""
 
 WITHOUT_JAIL = "shoal: programs run without jails, and can reach your files, processes and network"
+STARVED_POLL_S = 0.25
+FAIR_SHARE = 0.8
+"""The part of its timeout for which a program must have had a processor. CPU time is measured coarsely."""
 
 
 class StartPythonRequest(msgspec.Struct, frozen=True, kw_only=True):
@@ -111,10 +116,35 @@ class ProgramProcess:
 
     def signal_group(self, number: int) -> None:
         """Send a real signal to the process group. Does nothing if the process has exited."""
-        pid = int(Path(f"/proc/self/fdinfo/{self._pidfd}").read_text().partition("Pid:")[2].split()[0])
-        if pid > 0:
+        if (pid := self._read_pid()) > 0:
             with suppress(ProcessLookupError):
                 os.killpg(pid, number)
+
+    def _read_pid(self) -> int:
+        """Return the id of the process, or -1 if it has exited."""
+        return int(Path(f"/proc/self/fdinfo/{self._pidfd}").read_text().partition("Pid:")[2].split()[0])
+
+    def wait_while_starved(self) -> bool:
+        """After a timeout of ``connection``, let a program go on that has had too little of a processor.
+
+        Return whether it has sent something before it has used its time.
+        """
+        option = self.connection.getsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.calcsize("ll"))
+        seconds, microseconds = struct.unpack("ll", option)
+        timeout_s, pid = seconds + microseconds / 1e6, self._read_pid()
+        first_s = cpu_seconds_if_runnable(pid)
+        ready = select.poll()
+        ready.register(self.connection, select.POLLIN)
+        begun = time.monotonic()
+        while not ready.poll(STARVED_POLL_S * 1000):
+            used_s = cpu_seconds_if_runnable(pid)
+            if first_s is None or used_s is None:
+                return bool(ready.poll(0))
+            # Its share of a processor so far is taken to be the one that it gets now.
+            waited_s = time.monotonic() - begun
+            if (used_s - first_s) / waited_s * (timeout_s + waited_s) >= timeout_s * FAIR_SHARE:
+                return False
+        return True
 
     def read_native_output(self, within_s: float = 0.0) -> str:
         """Read what the process has written to its real stdout and stderr: C output, or a crash report.
