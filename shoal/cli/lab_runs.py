@@ -147,6 +147,7 @@ def replay(
     shoal lab replay partition --seed 412
     shoal lab replay partition --until 3.5s
     """
+    from shoal.course.generated_files import write_generated_files
     from shoal.maelstrom import shrink as shrinking
     from shoal.maelstrom.diagram import RunSequenceDiagram
     from shoal.maelstrom.transcript import RecordedRun
@@ -175,7 +176,9 @@ def replay(
                 notes.append(shrunk.sentence + hint)
         result, diagram = played.result, RunSequenceDiagram(settings, played, until)
         again = suggested_command(" ".join([chosen.words, *map(shlex.join, given.items())]))
-        Path("replay.html").write_text(maelstrom_report_html(result, diagram, again, notes), "utf-8")
+        page = maelstrom_report_html(result, diagram, again, notes)
+        for kept in write_generated_files(Path(), {"replay.html": page.encode()}):
+            click.echo(f"Your version of replay.html is now {kept}.", err=True)
     if as_json:
         print_json({**result.verdict.as_json(), **_replay_result_as_json(result, diagram), "again": again})
         return
@@ -276,8 +279,10 @@ def _prepare_run(
         maelstrom_settings_of,
         run_student_program_with_settings,
     )
-    from shoal.course.checks.student_program import jail_limits, prepare_program_invocation
+    from shoal.course.checks.student_program import jail_limits
     from shoal.course.students import PROGRAMS
+    from shoal.maelstrom.real_time_gaps import dropped_in_real_time
+    from shoal.scenario.results.gaps import verdict_despite
 
     seed = place.student_seed if seed is None else seed
     runs = place.lab_file.parse_with_seed(seed).runs
@@ -292,13 +297,14 @@ def _prepare_run(
     if number > 1:
         title += f", try {number}"
         words += f" --try {number}"
-    with place.locate_main_program() as program:
-        if program is None:
+    settings = maelstrom_settings_of(run, None if cluster else jail_limits(), cluster)
+    with place.prepare_program() as choice:
+        if choice is None:
             raise click.UsageError(f"this folder has no program: write one of {', '.join(PROGRAMS)}")
-        choice = prepare_program_invocation(program)
 
         def play(settings: Settings, seed: int, watch: MaelstromRunCallbacks) -> Result:
-            return replace(run_student_program_with_settings(run, settings, choice, seed, watch), title=title)
+            result = run_student_program_with_settings(run, settings, choice, seed, watch)
+            gaps = () if choice.language else dropped_in_real_time(settings)
+            return replace(result, title=title, verdict=verdict_despite(gaps, result.verdict))
 
-        settings = maelstrom_settings_of(run, None if cluster else jail_limits(), cluster)
         yield PreparedLabRun(words, settings, try_seed, play)

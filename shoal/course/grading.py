@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import sys
 import tempfile
 from collections.abc import Callable, Mapping
 from contextlib import closing
@@ -17,7 +16,7 @@ from shoal.cluster.simulated.driver import SimulationDriver
 from shoal.course.checks import cluster_checks
 from shoal.course.checks.certain_failures import CertainFailures
 from shoal.course.checks.program_checks import StudentProgramChecker
-from shoal.course.checks.student_program import jail_limits, prepare_program_invocation
+from shoal.course.checks.student_program import jail_limits, require_jails
 from shoal.course.checks.tries import with_tries
 from shoal.course.grade import (
     ConditionOutcome,
@@ -30,6 +29,7 @@ from shoal.course.guest.boot import prepare_boot
 from shoal.course.image.grading import grade_images
 from shoal.course.job import GradingJob
 from shoal.course.lab import Condition, Lab, LabError
+from shoal.course.programs import prepare_programs
 from shoal.course.script.guest_cluster import GuestLabCluster
 from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.script.simulated import AnswerScriptRunner
@@ -39,12 +39,12 @@ from shoal.guest.kernel.build import kernel_cache_entry
 from shoal.guest.kernel.source import KernelSource
 from shoal.guest.machine import GuestMachine
 from shoal.machine.architecture import why_no_guest_kernel
+from shoal.maelstrom.programs.choice import ProgramInvocation
 from shoal.maelstrom.programs.compiled.builder import BuildError
 from shoal.maelstrom.programs.compiled.languages import COMPILERS
 from shoal.maelstrom.programs.launcher import StartError
 from shoal.node.errors import Failed, NodeError, TimedOut
 from shoal.node.model.visible import escape_control_characters
-from shoal.simulator.kernel.fork_server import get_or_start_fork_server
 
 REAL_TIME = "This program runs in real time. So another run can give another grade."
 LOST_POINTS = "the answer has lost points in the simulation"
@@ -87,12 +87,8 @@ def grade_in_jails(job: GradingJob, progress: Callable[[str], None] = lambda tex
     """Grade a program, or grade answer.sh in a simulation. Raises LabError."""
     lab = job.file.parse_with_seed(job.seeds[0])
     try:
-        missing = get_or_start_fork_server(sys.executable).missing
-        if "files" in missing and not job.trusts:
-            raise LabError(
-                f"this machine does not allow jails ({missing['files']}), so a submission could reach your "
-                f"{', '.join(missing)}: grade on another one, or add --trust"
-            )
+        if not job.trusts:
+            require_jails()
         return (
             _grade_docker_commands(job, lab) if lab.cluster else Grading(_grade_program(job, lab, progress))
         )
@@ -221,36 +217,50 @@ def _grade_with_real_programs(job: GradingJob, stop: Event | None) -> Grading:
 
 
 def _grade_program(job: GradingJob, lab: Lab, progress: Callable[[str], None]) -> Grade:
-    name = next((name for name in PROGRAMS if name in job.files), "")
-    if not name:
+    """Grade each program of a submission, until one has all points. The best counts."""
+    names = [name for name in PROGRAMS if name in job.files]
+    if not names:
         return job.make_grade_with_checks_skipped(
             f"the submission has none of the files {', '.join(PROGRAMS)}"
         )
-    answers = parse_key_value_lines(job.files.get(ANSWERS, b""))
+    grades: dict[str, Grade] = {}
     with tempfile.TemporaryDirectory(prefix="shoal-submission-") as place:
         write_files(job.files, Path(place, "app"))
         Path(place, "built").mkdir()
-        if Path(name).suffix in COMPILERS:
-            progress(f"building {name}; the first build can take minutes")
-        try:
-            choice = prepare_program_invocation(Path(place, "app", name), Path(place, "built"))
-        except BuildError as error:
-            return job.make_grade(lab, _check_results_for_build_error(lab, answers, error.lines))
-        except StartError as error:
-            if Path(name).suffix not in COMPILERS:
-                raise
-            # Other submissions need other compilers. This one is graded again once its compiler works.
-            return msgspec.structs.replace(job.make_grade_with_checks_skipped(str(error)), digest="")
-        labs = {job.seeds[0]: lab} | {seed: job.file.parse_with_seed(seed) for seed in job.seeds[1:]}
-        checks = StudentProgramChecker(labs, choice, jail_limits())
-        check_marks = tuple(run_lab_checks(lab, answers, checks.check_condition, progress))
-    notes = [] if choice.language else [f"{REAL_TIME} {choice.why_real}".strip()]
-    if (
-        name == "main"
-        and (source := next((file for file in PROGRAMS[::-1] if file in job.files), name)) != name
-    ):
-        notes.append(f'Without the file "main", Shoal would build {source}.')
-    return job.make_grade(lab, check_marks, *notes, *checks.describe_searches(), remark=checks.differs or "")
+        if Path(names[0]).suffix in COMPILERS:
+            progress(f"building {names[0]}; the first build can take minutes")
+        for name, program in prepare_programs(job.files, Path(place, "app"), Path(place, "built")):
+            grades[name] = _grade_one_program(job, lab, program, progress)
+            if grades[name].passed:
+                break
+    # A program that is undecided may be the better one.
+    best = max(
+        grades, key=lambda name: (grades[name].points + grades[name].points_undecided, grades[name].points)
+    )
+    if len(grades) == 1:
+        return grades[best]
+    note = f"Of the programs {', '.join(grades)}, {best} counts, as the best. Remove those that are outdated."
+    return _with_note(Grading(grades[best]), note, is_remark=True).grade
+
+
+def _grade_one_program(
+    job: GradingJob, lab: Lab, program: ProgramInvocation | StartError, progress: Callable[[str], None]
+) -> Grade:
+    answers = parse_key_value_lines(job.files.get(ANSWERS, b""))
+    if isinstance(program, BuildError):
+        return job.make_grade(lab, _check_results_for_build_error(lab, answers, program.lines))
+    if isinstance(program, StartError):
+        # Other submissions need other compilers. This one is graded again once its compiler works.
+        return msgspec.structs.replace(job.make_grade_with_checks_skipped(str(program)), digest="")
+    labs = {job.seeds[0]: lab} | {seed: job.file.parse_with_seed(seed) for seed in job.seeds[1:]}
+    checks = StudentProgramChecker(labs, program, jail_limits())
+    check_marks = tuple(run_lab_checks(lab, answers, checks.check_condition, progress))
+    notes = [] if program.language else [f"{REAL_TIME} {program.why_real}".strip()]
+    result = job.make_grade(
+        lab, check_marks, *notes, *checks.describe_searches(), remark=checks.differs or ""
+    )
+    # Not cached if the machine may have been too slow.
+    return msgspec.structs.replace(result, digest="") if checks.has_discounted else result
 
 
 def _check_results_for_build_error(

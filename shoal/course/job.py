@@ -45,6 +45,10 @@ class GradingJob:
     """The submitted files that are not among ``files``, because they are links or exceed the limits."""
     supplies: str = ""
     """A hash of the lab's images and packages, so that they are part of the cache key."""
+    unconfirmed_seed: int | None = None
+    """The seed with which the lab was started, if that may be another student's."""
+    has_unknown_seed: bool = False
+    """Whether nothing tells the seed with which the personal answers were written."""
 
     @property
     def folder(self) -> str:

@@ -15,11 +15,10 @@ STUDENT = STUDENT_FILE
 SCRIPT = "answer.sh"
 LANGUAGES = ("python", "javascript", "go", "java", "rust")
 """The languages that have a starter."""
-PROGRAMS = ("main.py", "main.js", "main", "main.go", "Main.java", "main.rs")
-"""The accepted file names of a student's program; the first that exists is graded.
-
-"main" is any executable, and runs in real time. It may have been built from source with other libraries.
-"""
+EXECUTABLE = "main"
+"""A program that runs in real time. It may have been built from source with other libraries."""
+PROGRAMS = ("main.py", "main.js", "main.go", "Main.java", "main.rs", EXECUTABLE)
+"""The accepted file names of a student's program, in the order in which they are graded."""
 QUOTES = "\"'\u201c\u201d\u201e\u2018\u2019"
 """The quotes that are stripped from values. Word processors and TextEdit make straight quotes curly."""
 LINES_MAX, VALUE_CHARACTERS_MAX = 200, 300

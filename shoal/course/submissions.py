@@ -23,7 +23,7 @@ from shoal.course.archives import (
 )
 from shoal.course.lab import Lab
 from shoal.course.loading.load import LABS
-from shoal.course.students import ANSWERS, PROGRAMS, SCRIPT, STUDENT, parse_key_value_lines
+from shoal.course.students import ANSWERS, EXECUTABLE, PROGRAMS, SCRIPT, STUDENT, parse_key_value_lines
 from shoal.maelstrom.programs.compiled.languages import COMPILERS
 from shoal.node.text import TextDecodeError, decode_text
 
@@ -36,6 +36,8 @@ NAMES_SHOWN = 8
 SOURCES = (".py", ".js", ".sh", ".go", ".java", ".rs")
 STARTERS = LABS / "starters"
 
+_Copy = tuple[SubmittedFile, str]
+"""A submitted file, and the standard name that it stands for."""
 _COPY = r"(?:[ _-]*(?:\(\d+\)|\d+|copy))*"
 _SPELLINGS = {
     name: re.compile(rf"{stem}{_COPY}(?:\.(?:{suffix}){_COPY})+(?:\.txt)?|{other}", re.IGNORECASE)
@@ -155,14 +157,14 @@ class _SubmissionFileSelector:
 
     def select_files(self, wanted: Sequence[str]) -> dict[str, bytes]:
         """Find the answer file, which has one of the ``wanted`` names, and return the files of its folder."""
-        answer = self._choose_among_duplicates(self._files_named(wanted))
+        answer, binary = self._choose_answer(wanted)
         if answer is None and not self._is_build_context:
             answer = self._guess_answer_file(wanted)
         if answer is None and (self._problems or self._outside):
             raise UnreadableSubmission(self._problems[0] if self._problems else self._outside)
         self.remarks += [f"A part is not graded, because {problem}." for problem in self._problems[:3]]
         root = answer[0].path.parents[answer[1].count("/")] if answer else self._common_folder()
-        chosen = {answer[1]: answer[0]} if answer else {}
+        chosen = {name: entry for entry, name in filter(None, (answer, binary))}
         for name in (STUDENT, ANSWERS):
             if found := self._choose_among_duplicates(self._files_named((name,)), root):
                 chosen[name] = found[0]
@@ -176,10 +178,30 @@ class _SubmissionFileSelector:
             and home in (None, entry.archive)
             and (str(entry.path) not in self._archives or (self._is_build_context and answer is not None))
         }
-        earlier = wanted[: wanted.index(answer[1])] if answer else ()  # they would run in its place
-        for name in (*chosen, *earlier):
+        for name in (*chosen, *(name for name in wanted if self._is_starter(others.get(name), name))):
             others.pop(name, None)
         return self._read_within_limits(chosen, others, may_omit=answer is not None)
+
+    def _choose_answer(self, wanted: Sequence[str]) -> tuple[_Copy | None, _Copy | None]:
+        """Return the answer file. If that is a binary, return the student's source first, and the binary."""
+        answer = self._choose_among_duplicates(self._files_named(wanted))
+        if answer is None or answer[1] != EXECUTABLE or self._read_cached(answer[0]).startswith(b"#!"):
+            return answer, None
+        # A binary may be an old build, and does not depend on its folder.
+        sources = [
+            (entry, name)
+            for entry, name in self._files_named([name for name in wanted if name != EXECUTABLE])
+            if entry.open and not self._is_starter(entry, name)
+        ]
+        source = self._choose_among_duplicates(sources)
+        if source is None or source[0].size + answer[0].size > BYTES_MAX:
+            return source or answer, None
+        return source, answer
+
+    def _is_starter(self, entry: SubmittedFile | None, name: str) -> bool:
+        if entry is None or entry.open is None or entry.size > BYTES_MAX // COPIES_MAX:
+            return False
+        return _is_unedited_starter_file(name, decode_text(self._read_cached(entry), strict=False).strip())
 
     def _read_cached(self, entry: SubmittedFile) -> bytes:
         if entry not in self._contents:
@@ -232,7 +254,10 @@ class _SubmissionFileSelector:
                 copy[0].path.name != copy[1],
             ),
         )
-        if differing := [entry.path for entry, _ in edited if texts[entry] != texts[best[0]]]:
+        rivals = [
+            entry for entry, name in edited if name == best[1] or entry.path.parent != best[0].path.parent
+        ]
+        if differing := [entry.path for entry in rivals if texts[entry] != texts[best[0]]]:
             self.remarks.append(
                 f'"{best[0].path}" is graded, and not {_format_paths(differing)}, which differs.'
             )

@@ -15,6 +15,7 @@ from shoal.advice.suggestions import DEFAULT_CLUSTER, suggested_command
 from shoal.cluster import lifecycle
 from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.record import LAB_OF_CLUSTER, RECORDING, cluster_directory_path, require_running_cluster
+from shoal.cluster.record import load as load_cluster
 from shoal.cluster.simulated import lifecycle as launch
 from shoal.cluster.simulated import recording
 from shoal.cluster.simulated.replay import replay
@@ -25,17 +26,20 @@ from shoal.cluster.testbed.images.wanted import WantedImage
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.course.archives import UnreadableSubmission
 from shoal.course.checks.cluster_checks import check_condition_on_cluster, initial_cluster_state
+from shoal.course.checks.student_program import require_jails
 from shoal.course.checks.tries import with_tries
 from shoal.course.earlier_work import migrate_old_submission
+from shoal.course.generated_files import replace_content, write_generated_files
 from shoal.course.grade import Examine, Grade, run_lab_checks
 from shoal.course.job import GradingJob
 from shoal.course.lab import Lab, LabError
+from shoal.course.lab_clusters import is_cluster_of_seed, may_have_work
 from shoal.course.loading.lab_files import STARTER, read_folder, with_lab_folder
 from shoal.course.loading.load import LABS, LabFile, find, load, read_text
+from shoal.course.programs import prepare_programs
 from shoal.course.students import (
     ANSWERS,
     LANGUAGES,
-    PROGRAMS,
     STUDENT,
     derive_student_seed,
     parse_key_value_lines,
@@ -43,10 +47,13 @@ from shoal.course.students import (
 )
 from shoal.course.submissions import STARTERS, read_student_work, write_files
 from shoal.machine import durable_files
+from shoal.maelstrom.programs.choice import ProgramInvocation
+from shoal.maelstrom.programs.launcher import StartError
+from shoal.node.text import decode_text
 from shoal.scenario.play.sequence import set_up_and_execute_steps
 from shoal.scenario.schema.topology import node_settings_of
 from shoal.scenario.worlds.testbed import StepFailed, Unsupported
-from shoal.versions.stored_formats import WORKPLACE, UnknownFormat
+from shoal.versions.stored_formats import MARK, WORKPLACE, UnknownFormat
 
 TEXT = "README.md"
 
@@ -102,7 +109,7 @@ class StudentLabFolder:
     def write_starter_files(self, language: str | None, cluster: str = DEFAULT_CLUSTER) -> str:
         """Write the lab's README and starter code into the student's folder, without overwriting their work.
 
-        ``language`` defaults to Python. Return a warning if the requested language was not used, or else "".
+        ``language`` defaults to Python. Return a warning for the student, or "".
         """
         lab, name = self.parsed_lab, self.source.name if self.source.parent == LABS else self.source
         if (self.folder / STUDENT).exists() and StudentLabFolder.from_folder(
@@ -111,13 +118,8 @@ class StudentLabFolder:
             raise LabError(f"{self.folder} has the work of another name, course or lab: move it away first")
         text = self.lab_file.fill_placeholders(read_text(self.source / "text.md"), self.student_seed)
         self.folder.mkdir(exist_ok=True)
-        cluster_line = "" if cluster == DEFAULT_CLUSTER else f"cluster: {cluster}\n"
-        (self.folder / STUDENT).write_text(
-            f"lab: {name}\nstudent: {self.student}\ncourse: {self.course}\n"
-            f"{cluster_line}{WORKPLACE.version_line}",
-            "utf-8",
-        )
-        (self.folder / TEXT).write_text(text, "utf-8")
+        self._write_student_file(str(name), cluster)
+        kept_texts = write_generated_files(self.folder, {TEXT: text.encode()})
         if lab.submission:
             self._copy_starter_folder()
         starters = (STARTERS / ("commands" if lab.cluster else language or LANGUAGES[0])).glob("*.*")
@@ -127,14 +129,33 @@ class StudentLabFolder:
         kept = sorted(path.name for path in self.folder.glob("[Mm]ain*"))
         if lab.submission or not kept:
             for name, text in files.items():
-                if not (self.folder / name).exists():
+                if not os.path.lexists(self.folder / name):
                     (self.folder / name).write_text(text, "utf-8")
         if language and lab.cluster:
             answer = "a Dockerfile" if lab.submission else "docker commands"
             return f"this lab is answered with {answer}, so --language has no effect"
         if language and kept and not files.keys() & kept:
             return f"there is no {language} starter beside {kept[0]}: move that file away, and start again"
+        if kept_texts:
+            return f"{TEXT} has the lab's text anew, and your version is now {kept_texts[0].name}"
         return ""
+
+    def _write_student_file(self, lab: str, cluster: str) -> None:
+        """Write student.yaml. Keep the lines that the student has added."""
+        path = self.folder / STUDENT
+        keys = {"lab": lab, "student": self.student, "course": self.course, "cluster": cluster}
+        old = decode_text(path.read_bytes(), strict=False).splitlines() if path.exists() else []
+        hers = [line for line in old if line.partition(":")[0].strip() not in (*keys, MARK)]
+        if cluster == DEFAULT_CLUSTER:
+            del keys["cluster"]
+        lines = [*(f"{key}: {value}" for key, value in keys.items()), WORKPLACE.version_line.strip(), *hers]
+        replace_content(path, "".join(f"{line}\n" for line in lines).encode())
+
+    @property
+    def recorded_cluster(self) -> str | None:
+        """The cluster that the folder's student.yaml names, if it names one."""
+        path = self.folder / STUDENT
+        return parse_key_value_lines(path.read_bytes()).get("cluster") if path.is_file() else None
 
     def _copy_starter_folder(self) -> None:
         """Copy those of the teacher's starter files that the student's folder lacks."""
@@ -157,40 +178,48 @@ class StudentLabFolder:
             seeds or (self.student_seed,),
             work.files,
             work.remarks,
-            trusts=True,
             confirms_failures=True,
             builds_kernel=builds_kernel,
             omitted=work.omitted if self.parsed_lab.submission else (),
         )
 
     @contextmanager
-    def locate_main_program(self) -> Iterator[Path | None]:
-        """Yield the path of the student's main program, or None if there is none.
+    def prepare_program(self) -> Iterator[ProgramInvocation | None]:
+        """Yield the first of the student's programs that can be built, or None if she has none.
 
-        If grading has to rename, re-encode or add a file, the path points into a temporary copy of the
-        folder.
+        If grading has to rename, re-encode or add a file, the program lies in a temporary copy of the
+        folder. Raises StartError.
         """
-        files = self.create_grading_job().files
-        name = next((name for name in PROGRAMS if name in files), None)
-        on_disk = {path: self.folder / path for path in files}
-        if name is None:
+        require_jails()
+        files, folder = self.create_grading_job().files, self.folder
+        on_disk = {path: folder / path for path in files}
+        with tempfile.TemporaryDirectory(prefix="shoal-submission-") as place:
+            if not all(file.is_file() and file.read_bytes() == files[path] for path, file in on_disk.items()):
+                write_files(files, folder := Path(place, "app"))
+            errors = []
+            for _, program in prepare_programs(files, folder):
+                if not isinstance(program, StartError):
+                    yield program
+                    return
+                errors.append(program)
+            if errors:
+                raise errors[0]
             yield None
-        elif all(file.is_file() and file.read_bytes() == files[path] for path, file in on_disk.items()):
-            yield self.folder / name
-        else:
-            with tempfile.TemporaryDirectory(prefix="shoal-submission-") as place:
-                write_files(files, Path(place, "app"))
-                yield Path(place, "app", name)
 
     # -- the cluster ------------------------------------------------------------------------------
 
-    def _owns_cluster(self, name: str) -> bool:
-        label = cluster_directory_path(name) / LAB_OF_CLUSTER
-        return label.exists() and label.read_text() == str(self.student_seed)
+    def keeps_running_cluster(self, name: str, *, is_live: bool) -> bool:
+        """Return whether this lab's cluster runs, and may have work in it. Raises ClusterError."""
+        cluster = load_cluster(name) if is_cluster_of_seed(name, self.student_seed) else None
+        if cluster is None or cluster.is_stopped or not may_have_work(name):
+            return False
+        if is_live and cluster.is_simulated:
+            raise contradiction(name, "has your work, and is simulated", "--live")
+        return True
 
     def resume_cluster(self, name: str, *, is_live: bool) -> bool:
         """Resume this lab's cluster if it is stopped, and return whether it was. Raises ClusterError."""
-        stopped = find_resumable_cluster(name) if self._owns_cluster(name) else None
+        stopped = find_resumable_cluster(name) if is_cluster_of_seed(name, self.student_seed) else None
         if stopped is None:
             return False
         if stopped.is_simulated:
@@ -201,11 +230,11 @@ class StudentLabFolder:
         return True
 
     def start_cluster(self, name: str, *, is_live: bool, log: Callable[[str], None] = lambda _: None) -> None:
-        """Start the lab's cluster. An existing cluster is replaced only if a lab started it."""
+        """Start the lab's cluster. It replaces only the cluster of a lab in which nothing was built."""
         lab = with_lab_folder(self.parsed_lab, self.source)
         label = cluster_directory_path(name) / LAB_OF_CLUSTER
         assert lab.cluster is not None, "only labs of docker commands have a cluster"
-        if label.exists():
+        if label.exists() and not may_have_work(name):
             lifecycle.delete(name)
         if is_live or lab.needs_real_programs:
             lifecycle.start(
@@ -229,7 +258,7 @@ class StudentLabFolder:
         A simulated cluster is first copied by replaying it, so that the checks do not change the original.
         """
         lab, job = with_lab_folder(self.parsed_lab, self.source), self.create_grading_job()
-        if not self._owns_cluster(name):
+        if not is_cluster_of_seed(name, self.student_seed):
             raise LabError(
                 f'the cluster of this lab does not run: "{suggested_command("lab start", name)}" starts it'
             )
@@ -255,11 +284,6 @@ class StudentLabFolder:
                 )
             finally:
                 runner.run(testbed.__aexit__(None, None, None))
-
-
-def is_lab_cluster(name: str) -> bool:
-    """Return whether a lab has started the cluster of this name."""
-    return (cluster_directory_path(name) / LAB_OF_CLUSTER).exists()
 
 
 def _take_local_images(name: str, lab: Lab, log: Callable[[str], None]) -> None:

@@ -17,6 +17,7 @@ from shoal.maelstrom.programs.launcher import execute_without_jail
 from shoal.maelstrom.programs.python import PythonLauncher
 from shoal.maelstrom.programs.real_time import RealTimeLauncher
 from shoal.maelstrom.programs.turns import JAVASCRIPT_SHIM, VirtualTimeLauncher
+from shoal.maelstrom.real_time_gaps import DelayMonitor
 from shoal.maelstrom.result import (
     IN_CONTAINERS,
     NEARLY_VIRTUAL,
@@ -123,7 +124,11 @@ def _local_execution_environment(
     execute = execute_without_jail if jails is None else jails.start_jailed_process
     if not isinstance(loop, VirtualTimeLoop):
         return ExecutionEnvironment(
-            ElapsedTimeClock(), RealTimeLauncher(execute), choice.real_time_command, REAL
+            ElapsedTimeClock(),
+            RealTimeLauncher(execute),
+            choice.real_time_command,
+            REAL,
+            delays=DelayMonitor(),
         )
     clock = VirtualClock(loop)
     if choice.language == "python":

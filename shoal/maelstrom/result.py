@@ -54,6 +54,8 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     """The history of the workload's clients, if ``MaelstromRunCallbacks.history`` asks for it."""
     actions: tuple[Action, ...] = ()
     """In a search: the actions that further faults could hit."""
+    delay_s: float = 0.0
+    """In real time: the longest time by which the machine has delayed Shoal or a node."""
 
     @property
     def passed(self) -> bool:
@@ -83,7 +85,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
         plain = msgspec.to_builtins(
             msgspec.structs.replace(self, verdict=Verdict(), run_log=(), operations=(), actions=())
         )
-        del plain["run_log"], plain["operations"], plain["has_requests"], plain["actions"]
+        del plain["run_log"], plain["operations"], plain["has_requests"], plain["actions"], plain["delay_s"]
         mistakes = [
             {"kind": finding.kind, "sentence": finding.sentence, "at_s": finding.at}
             for finding in self.mistakes

@@ -29,6 +29,7 @@ from shoal.maelstrom.network import LinkFaultInjector, Network, messages_per_sec
 from shoal.maelstrom.node import Node, ProgramFailure
 from shoal.maelstrom.programs.launcher import NodeProgramLauncher, ProgramStartSpec
 from shoal.maelstrom.questions import ANSWER_S, DELAYED_ANSWER_S, UnexpectedAnswer
+from shoal.maelstrom.real_time_gaps import DelayMonitor, verdict_despite_delay
 from shoal.maelstrom.result import (
     NEARLY_VIRTUAL,
     VIRTUAL,
@@ -86,6 +87,8 @@ class ExecutionEnvironment:
     """The description of the clock, for ``Result.clock``."""
     wires: LinkFaultInjector | None = None
     """The fault injector for messages between nodes, if they bypass the emulated network."""
+    delays: DelayMonitor | None = None
+    """Measures how far the machine falls behind, if the programs are local processes in real time."""
 
 
 class MaelstromRun:
@@ -163,11 +166,14 @@ class MaelstromRun:
         """
         settings = self._settings
         cluster = Cluster(self._nodes, self._clients.new_client, partial(self._make_start_spec, root))
+        if delays := self._place.delays:
+            self._scope.start(delays.watch(), "delays")
         work = self._scope.start(self._run_and_judge(cluster), "run")
         try:
             ends: list[asyncio.Future[Any]] = [work, self._failure]
             await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
             judgement = self._failure.result() if self._failure.done() else work.result()
+            delay_s = delays.longest_delay_s() if delays else 0.0
         finally:
             await self._scope.close()
             await cluster.close()
@@ -181,6 +187,8 @@ class MaelstromRun:
             verdict = self._effects.verdict()
         if self._search:
             verdict = self._search.explain(verdict)
+        if delay_s:
+            verdict = verdict_despite_delay(delay_s, verdict)
         is_compared = self._watch.run_log or (
             verdict.findings and self._place.clock_kind in (VIRTUAL, NEARLY_VIRTUAL)
         )
@@ -196,6 +204,7 @@ class MaelstromRun:
                 **({"faults": str(self._effects)} if settings.faults else {}),
             },
             faults=tuple(self._changes),
+            delay_s=delay_s,
             has_requests=bool([*self._history, *self._scripted]),
             operations=tuple(self._history) if self._watch.history else (),
             actions=tuple(self._search.actions) if self._search else (),
@@ -217,6 +226,8 @@ class MaelstromRun:
         cluster.preparation = None if preparation is None else preparation.body
         try:
             await cluster.start()
+            if self._place.delays:
+                self._place.delays.restart()
             self._clients.create_clients(settings.options.nodes, settings.options.concurrency)
             if settings.faults:
                 self._network.meets = self._effects.count_message_if_affected

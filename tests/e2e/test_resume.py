@@ -247,7 +247,7 @@ def test_a_lab_resumes(option, user):
         assert "resumes it" in user("cd lab-*; ! shoal lab check")
         assert "Resumed" in user(f"cd lab-*; shoal {command}; docker network inspect mine")
         assert user("cd lab-*; shoal lab check --json || true") == marks
-    assert "Deleting the earlier lab" in user("cd lab-*; shoal lab start; ! docker network inspect mine")
+    assert "keeps your work" in user("cd lab-*; shoal lab start; docker network inspect mine")
 
 
 @long

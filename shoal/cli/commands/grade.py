@@ -73,7 +73,7 @@ def command(lab: str, submissions: Path | None, autograder: Path | None, **optio
     """Grade the submissions of a class, each isolated in jails (namespace sandboxes).
 
     SUBMISSIONS has a folder or an archive for each student, or is an unpacked export of Moodle, Canvas or
-    Gradescope. When run again, the command grades only new and changed submissions.
+    Gradescope. When run again, the command grades only new and changed submissions, and keeps your edits.
 
     \b
     shoal grade 2 submissions/ --out grades/
@@ -101,7 +101,8 @@ def command(lab: str, submissions: Path | None, autograder: Path | None, **optio
         if classroom.file.parse_with_seed(0).answer_kind == "commands" and classroom.more_seeds:
             raise click.UsageError("answer.sh works only with its student's seed: leave out --seed, --seeds")
         if autograder is not None:
-            write_autograder(classroom.file, _autograder_arguments(classroom), autograder)
+            if kept := write_autograder(classroom.file, _autograder_arguments(classroom), autograder):
+                click.echo(f"Your earlier {autograder} is now {kept}.", err=True)
             click.echo(f'Upload {autograder} in Gradescope, under "Configure Autograder".', err=True)
         elif submissions is not None:
             _grade_submissions(classroom, submissions, **run_options)

@@ -80,9 +80,9 @@ def list_labs(as_json: bool) -> None:
 def start(lab: str | None, student: str | None, course: str, name: str, **options: Any) -> None:
     """Create a folder with the text of a lab, and start its cluster.
 
-    Names and addresses in the lab are derived from your name. The cluster of an earlier lab is deleted.
-    Without LAB, the lab in this folder gets a new cluster; your files stay. If the lab's own cluster is
-    stopped, as after a reboot, it is resumed instead. In the folder, all commands use the cluster of --name.
+    Names and addresses in the lab are derived from your name. Without LAB, the lab in this folder starts
+    again. Your files stay, and so does each cluster in which you have built something: a stopped one is
+    resumed, and another lab gets one beside it. In the folder, all commands use the lab's cluster.
 
     \b
     shoal lab start 1 --as "Ada Lovelace"
@@ -119,6 +119,7 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
             click.get_current_context().get_parameter_source("language") is ParameterSource.COMMANDLINE
         )
         if has_cluster:
+            name = _choose_cluster(place, name)
             _check_name_is_free_for_lab(name)
         if warning := place.write_starter_files(options["language"] if is_chosen else None, name):
             click.echo(f"Warning: {warning}.", err=True)
@@ -140,11 +141,30 @@ def start(lab: str | None, student: str | None, course: str, name: str, **option
     print_next_step(" && ".join([*steps, f"cat {TEXT}"]))
 
 
+def _choose_cluster(place: StudentLabFolder, name: str) -> str:
+    """Return the name of the lab's cluster. Unless the user has chosen it, avoid one that has other work."""
+    from shoal.cluster.record import NAME
+    from shoal.course.lab_clusters import choose_cluster
+
+    names = [name]
+    if click.get_current_context().get_parameter_source("name") is ParameterSource.DEFAULT:
+        further = [place.recorded_cluster or "", f"lab-{place.source.name}", f"lab-{place.student_seed}"]
+        names += filter(NAME.fullmatch, further)
+    chosen = choose_cluster(names, place.student_seed)
+    if chosen not in (name, place.recorded_cluster):
+        click.echo(
+            f'This lab gets the cluster "{chosen}", because "{name}" has your earlier work. When you no '
+            f'longer need that, delete it with "{suggested_command(f"down --name {name}")}".',
+            err=True,
+        )
+    return chosen
+
+
 def _check_name_is_free_for_lab(name: str) -> None:
     """Raise ClusterError if the user's own cluster has this name."""
     from shoal.cli.in_container import compose_hosts
     from shoal.cluster.record import ClusterError, load
-    from shoal.course.workplace import is_lab_cluster
+    from shoal.course.lab_clusters import is_lab_cluster
 
     if (cluster := load(name)) and not (is_lab_cluster(name) or compose_hosts.is_connected(name)):
         state = "stopped" if cluster.is_stopped else "already running"
@@ -156,16 +176,13 @@ def _check_name_is_free_for_lab(name: str) -> None:
 
 
 def _start_or_resume_cluster(place: StudentLabFolder, name: str, *, is_live: bool) -> None:
-    from shoal.course.workplace import is_lab_cluster
-
+    anew = f'For a new one, first delete it with "{suggested_command(f"down --name {name}")}".'
     if place.resume_cluster(name, is_live=is_live):
-        click.echo(
-            "Resumed the lab's cluster with your work. Repeat the command for a new cluster.", err=True
-        )
-        return
-    if is_lab_cluster(name):
-        click.echo(f"Deleting the earlier lab cluster {name}, with its containers and volumes.", err=True)
-    place.start_cluster(name, is_live=is_live, log=partial(click.echo, err=True))
+        click.echo(f"Resumed the lab's cluster with your work. {anew}", err=True)
+    elif place.keeps_running_cluster(name, is_live=is_live):
+        click.echo(f"The lab's cluster runs already, and keeps your work. {anew}", err=True)
+    else:
+        place.start_cluster(name, is_live=is_live, log=partial(click.echo, err=True))
 
 
 def _make_room_in_console(name: str) -> None:

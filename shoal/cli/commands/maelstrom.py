@@ -194,6 +194,7 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], writer: ResultWriter
     from shoal.cluster.record import ClusterError
     from shoal.maelstrom.programs.choose import choose
     from shoal.maelstrom.programs.launcher import StartError
+    from shoal.maelstrom.real_time_gaps import why_not_in_containers
     from shoal.node.errors import Failed
 
     _reject_unicode_dashes(arguments)
@@ -217,10 +218,8 @@ def test(ctx: click.Context, /, arguments: tuple[str, ...], writer: ResultWriter
             settings.is_real_time or settings.cluster or not choice.language
         ):
             raise click.UsageError("Shoal cannot skew clocks in a run in real time: leave out clock-skew")
-        if settings.cluster and {"latency", "late-copy"}.intersection(settings.faults):
-            raise click.UsageError(
-                "latency and late-copy do not act on real packets: leave out --in-containers"
-            )
+        if settings.cluster and (reason := why_not_in_containers(settings)):
+            raise click.UsageError(f"{reason}: leave out --in-containers")
         unused = tuple(_ignored_option_notes(ctx, options))
         return writer.run_and_write(
             MaelstromTestRunner(settings, choice, options, ctx.meta[WORDS], request, writer, unused)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import dataclasses
 import json
-from collections.abc import Callable
+import math
+from collections.abc import Callable, Iterable, Sequence
 from ipaddress import ip_network
 from typing import Any
 from urllib.parse import quote
@@ -20,13 +21,14 @@ from shoal.course.checks.tries import DrawnCondition
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict, format_value, satisfies_condition
 from shoal.course.lab import Condition, DockerInspectFieldSelector, Lab
 from shoal.judge.verdict import Verdict
+from shoal.node.model.gaps import Gap
 from shoal.scenario.docker.client import DockerClient, error_message
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.invariants.catalogue import create_invariants
 from shoal.scenario.observers.expectations import FailedProbe
 from shoal.scenario.observers.invariant_runner import INTERVAL_S
 from shoal.scenario.play.sequence import execute_steps_and_judge, set_up_and_execute_steps
-from shoal.scenario.results.gaps import doubts_from
+from shoal.scenario.results.gaps import verdict_despite
 from shoal.scenario.schema.model import Scenario, fault_duration_of
 from shoal.scenario.schema.topology import node_settings_of
 from shoal.scenario.schema.values import Seconds
@@ -61,12 +63,13 @@ async def check_condition_on_cluster(
     """Evaluate one condition of a lab's check on the student's cluster, then heal any injected faults.
 
     The outcome is undecided if one of Shoal's own nodes crashed, which is not the student's fault. It is also
-    undecided if the condition fails after a command was used that the simulator does not support. A condition
-    that holds despite such a command passes. ``certain`` is None for a cluster that was set up by hand.
+    undecided if the condition fails after a command was used that the simulator does not support, or holds
+    although a part of its own steps had no effect. ``certain`` is None for a cluster that was set up by hand.
 
     ``set_up`` is started first. Its containers run the student's image, so its failure fails the condition.
     """
     probes: list[FailedProbe] = []
+    earlier_gaps = tuple(testbed.gaps())
     try:
         if set_up is not None:
             await set_up_and_execute_steps(set_up, testbed)
@@ -79,12 +82,12 @@ async def check_condition_on_cluster(
         verdict, why = await _evaluate_condition(named, testbed, probes.append), ""
     if verdict.findings:
         verdict = await _with_dead_containers(verdict, testbed, names_all=set_up is not None)
-    causes = [gap for gap in testbed.gaps() if gap.may_cause_failure]
-    crashes = testbed.collect_new_node_crashes() + doubts_from(causes)
+    crashes = testbed.collect_new_node_crashes()
     bugs = (finding.sentence for finding in (*verdict.findings, *crashes.findings) if finding.kind == "crash")
-    gaps = tuple(map(str, causes)) if testbed.world == "simulated" else ()
-    if reasons := tuple(reason for reason in (*bugs, *crashes.undecided) if reason not in gaps):
+    if reasons := (*bugs, *crashes.undecided):
         return ConditionOutcome(Verdict(undecided=reasons))
+    verdict = _before_gaps(verdict, testbed.gaps())
+    gaps = _take_gaps_of_check(testbed, earlier_gaps)
     if certain is not None:
         outcome = outcome_given_gaps(() if certain.includes(condition, verdict) else gaps, condition, verdict)
     else:
@@ -110,23 +113,47 @@ def describe_missing_image(image: str) -> str:
     return f"the grader has no internet, and the image {image[:VALUE_CHARACTERS_MAX]} is not built in"
 
 
-def outcome_given_gaps(
-    gaps: tuple[str, ...], condition: Condition, verdict: Verdict, remedy: str = ""
-) -> ConditionOutcome:
-    """Decide a lab condition's outcome, given the features that the answer has used and the grader lacks.
+def _take_gaps_of_check(testbed: Testbed, earlier: Sequence[Gap]) -> list[Gap]:
+    """Return the gaps that matter for the condition that was just played. ``earlier`` were there before it.
 
-    If there are such ``gaps``, a pass still counts, but a failure is reported as undecided.
+    A check observes the cluster itself. So what the answer has asked for in vain cannot ease the check, and
+    can only explain a failure. That also holds if the same happens again, as when a task restarts.
     """
-    if not gaps:
-        return ConditionOutcome(verdict)
-    # A Run has already discounted its own findings.
-    discounted = {entry.reason: entry.finding.sentence for entry in verdict.discounted if entry.cause in gaps}
-    seen = [finding.sentence for finding in verdict.findings]
-    seen += [discounted.get(reason, reason) for reason in verdict.undecided if reason not in gaps]
-    if not seen:
-        return ConditionOutcome(Verdict())
-    lacks = "; ".join(gap.removesuffix(f": {REMEDY}") for gap in gaps)
-    summary, newline, log = seen[0].partition("\n")  # a long log must not push the gap out of the feedback
+    remedies_of_answer = {gap.remedy for gap in earlier if gap.kind == "dropped"}
+    gaps = []
+    for gap in testbed.gaps():
+        if gap.kind != "dropped":
+            gaps.append(replace(gap, kind="lacking") if testbed.world == "simulated" else gap)
+        elif gap.remedy not in remedies_of_answer:
+            gaps.append(gap)
+            testbed.gaps().withdraw(gap)  # the next check must not take it for the answer's
+    return gaps
+
+
+def _before_gaps(verdict: Verdict, gaps: Iterable[Gap]) -> Verdict:
+    """Return the verdict of a Run as it was before the Run weighed these gaps, as it does for a scenario."""
+    causes = set(map(str, gaps))
+    excused = [entry for entry in verdict.discounted if entry.cause in causes]
+    reasons = causes | {entry.reason for entry in excused}
+    return Verdict(
+        (*verdict.findings, *(entry.finding for entry in excused)),
+        tuple(reason for reason in verdict.undecided if reason not in reasons),
+    )
+
+
+def outcome_given_gaps(
+    gaps: Iterable[Gap], condition: Condition, verdict: Verdict, remedy: str = ""
+) -> ConditionOutcome:
+    """Decide a lab condition's outcome, given what the grader has not done as it was asked."""
+    # A check does not share the clock on which a gap has begun.
+    timeless = [replace(gap, since=-math.inf) for gap in gaps]
+    weighed = verdict_despite(timeless, verdict)
+    causes = [gap for gap in timeless if gap.may_cause_failure]
+    if verdict or weighed.findings or not causes:
+        return ConditionOutcome(weighed)
+    seen = verdict.findings[0].sentence if verdict.findings else verdict.undecided[0]
+    lacks = "; ".join(gap.what if gap.remedy == REMEDY else str(gap) for gap in causes)
+    summary, newline, log = seen.partition("\n")  # a long log must not push the gap out of the feedback
     reason = f"{condition.why} ({summary}) This failure does not count yet, because {lacks}.{remedy}"
     return ConditionOutcome(Verdict(undecided=(reason + newline + log,)), hint=condition.hint)
 

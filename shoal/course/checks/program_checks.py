@@ -13,7 +13,7 @@ import msgspec
 from shoal.course.checks.messages import MessageSenderTracker, NodeResponseRecorder
 from shoal.course.checks.reasons import feedback_for_finding
 from shoal.course.checks.rules import RulesFileErrorMessage, make_history_checker, make_request_generators
-from shoal.course.checks.searches import NO_SEARCH, SearchCoverage
+from shoal.course.checks.searches import SearchCoverage
 from shoal.course.grade import ConditionOutcome
 from shoal.course.lab import Condition, Lab, LabError, LabRunConfig
 from shoal.judge.history import Operation
@@ -24,6 +24,7 @@ from shoal.maelstrom.network import Latency
 from shoal.maelstrom.play import play
 from shoal.maelstrom.programs.choose import ProgramInvocation
 from shoal.maelstrom.questions import WRONG
+from shoal.maelstrom.real_time_gaps import dropped_in_real_time, verdict_despite_delay, why_not_in_containers
 from shoal.maelstrom.result import Result
 from shoal.maelstrom.run import BROKEN, FLOOD, QUIET, MaelstromRunCallbacks
 from shoal.maelstrom.schedules.frontier import ScheduleFrontier
@@ -32,6 +33,7 @@ from shoal.maelstrom.script import step_of_finding
 from shoal.maelstrom.settings import Limits, Settings
 from shoal.maelstrom.workloads.workload import Options
 from shoal.node.interfaces import Clock
+from shoal.scenario.results.gaps import doubts_from
 from shoal.scenario.schema.values import Seconds
 from shoal.search.runs import confirm_by_replay
 
@@ -74,7 +76,7 @@ def maelstrom_settings_of(run: LabRunConfig, jail: Limits | None, cluster: str =
             "this run drops messages by type, which real packets cannot do: leave out --in-containers"
         )
     nodes = tuple(f"n{number}" for number in range(1, run.nodes + 1))
-    return Settings(
+    settings = Settings(
         workload=run.workload,
         options=Options(nodes, run.clients or len(nodes), run.topology, run.latency),
         time_limit_s=run.time_limit,
@@ -91,6 +93,11 @@ def maelstrom_settings_of(run: LabRunConfig, jail: Limits | None, cluster: str =
         recovery_s=run.recovery,
         must_be_touched=False,  # a student chooses neither the faults nor the seed
     )
+    if cluster and run.latency > LabRunConfig().latency:
+        raise LabError("the latency of this run does not act on real packets: leave out --in-containers")
+    if cluster and (reason := why_not_in_containers(settings)):
+        raise LabError(f"{reason}: choose another run, or leave out --in-containers")
+    return settings
 
 
 def run_student_program_with_settings(
@@ -160,11 +167,13 @@ class StudentProgramChecker:
         self._coverage: dict[str, SearchCoverage] = {}
         self.differs: str | None = None
         """The first difference between a failed run and its replay; None until one was replayed."""
+        self.has_discounted = False
+        """Whether a failure has not counted, because the machine was slow."""
 
     def describe_searches(self) -> list[str]:
         """Return notes that tell the student what the searches have covered so far."""
-        if self._coverage and not self._choice.language:
-            return [NO_SEARCH]
+        if not self._choice.language:
+            return []
         return [coverage.describe(name) for name, coverage in self._coverage.items()]
 
     def check_condition(self, condition: Condition) -> ConditionOutcome:
@@ -192,14 +201,17 @@ class StudentProgramChecker:
         """Play a condition's test run with each of its tries or schedules, and stop at a failure.
 
         Faults can leave a single repetition with too little to judge. So the outcome is undecided only if all
-        repetitions are undecided, or if the lab's rules.py has a bug.
+        repetitions are undecided, if the lab's rules.py has a bug, or if a gap prevents a decision.
         """
         outcomes = []
         run = lab.runs[condition.run]
         attempts = self._search if run.search else self._play_tries
         try:
             for attempt in attempts(condition.run, run, seed):
-                verdict = _evaluate_condition(condition, attempt.run, attempt.result)
+                verdict = _evaluate_despite_delay(condition, attempt)
+                if verdict.discounted:
+                    self.has_discounted = True
+                    return ConditionOutcome(verdict, replay=attempt.replay)
                 if verdict.findings:
                     self._replay_first_failure(attempt)
                     why, hint = feedback_for_finding(lab, condition, verdict.findings[0])
@@ -210,6 +222,10 @@ class StudentProgramChecker:
         for outcome in outcomes:
             if any(isinstance(reason, RulesFileErrorMessage) for reason in outcome.verdict.undecided):
                 return outcome
+        if not self._choice.language:
+            doubts = doubts_from(dropped_in_real_time(maelstrom_settings_of(run, self._jail)))
+            if doubts.undecided:
+                return ConditionOutcome(doubts)
         return next((outcome for outcome in outcomes if outcome.verdict), outcomes[0])
 
     def _play_tries(self, name: str, run: LabRunConfig, seed: int) -> Iterator[_Attempt]:
@@ -282,6 +298,22 @@ def _conditions_by_check_and_index(lab: Lab) -> dict[tuple[str, int], Condition]
         for check in lab.checks
         for number, condition in enumerate(check.conditions)
     }
+
+
+def _evaluate_despite_delay(condition: Condition, attempt: _Attempt) -> Verdict:
+    """Evaluate a condition. A failure is discounted if the machine's delay may have caused it."""
+    result = attempt.result
+    if not result.delay_s:
+        return _evaluate_condition(condition, attempt.run, result)
+    # The run has discounted findings of all kinds, but a condition may ask for only some.
+    discounted = result.verdict.discounted
+    reasons = {entry.reason for entry in discounted}
+    found = Verdict(
+        (*result.mistakes, *(entry.finding for entry in discounted)),
+        tuple(reason for reason in result.undecided if reason not in reasons),
+    )
+    verdict = _evaluate_condition(condition, attempt.run, msgspec.structs.replace(result, verdict=found))
+    return verdict_despite_delay(result.delay_s, verdict)
 
 
 def _evaluate_condition(condition: Condition, run: LabRunConfig, result: Result) -> Verdict:

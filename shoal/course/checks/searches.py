@@ -15,8 +15,6 @@ from shoal.maelstrom.workloads.catalogue import WORKLOADS
 from shoal.maelstrom.workloads.workload import Options
 from shoal.scenario.validation.problems import Problem
 
-NO_SEARCH = "The search for faults needs virtual time, so its runs were played only without faults."
-
 
 @dataclass(slots=True)
 class SearchCoverage:

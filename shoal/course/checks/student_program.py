@@ -5,6 +5,8 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
+from shoal.advice.suggestions import suggested_command
+from shoal.course.lab import LabError
 from shoal.maelstrom.programs.choose import ProgramInvocation, find_interpreter
 from shoal.maelstrom.programs.compiled.languages import COMPILERS, build
 from shoal.maelstrom.settings import Limits
@@ -33,3 +35,13 @@ def prepare_program_invocation(program: Path, place: Path | None = None) -> Prog
 def jail_limits() -> Limits | None:
     """Return the limits for a student's program; None if this machine cannot create jails."""
     return None if "files" in get_or_start_fork_server(sys.executable).missing else LIMITS
+
+
+def require_jails() -> None:
+    """Raise LabError if this machine cannot create jails. A lab's folder can be anybody's submission."""
+    missing = get_or_start_fork_server(sys.executable).missing
+    if "files" in missing:
+        raise LabError(
+            f"this machine does not allow jails ({missing['files']}), so a submission could reach your "
+            f'{", ".join(missing)}: grade on another one, or add --trust to "{suggested_command("grade")}"'
+        )

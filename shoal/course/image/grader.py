@@ -24,6 +24,7 @@ from shoal.guest.machine import BootConfig, GuestMachine
 from shoal.guest.messages import Play
 from shoal.guest.snapshots import max_snapshots_fitting_in_memory
 from shoal.judge.verdict import Verdict
+from shoal.node.model.gaps import Gap
 from shoal.scenario.schema.model import Scenario
 
 NOT_BUILT = "Your image cannot be built."
@@ -117,7 +118,7 @@ class ImageGrader:
             return ConditionOutcome(Verdict(undecided=troubles))
         gaps = gaps if verdict.findings else ()
         explained = Condition(why=why) if why or condition is None else condition
-        return outcome_given_gaps(gaps, explained, verdict)._replace(why=why)
+        return outcome_given_gaps([Gap("lacking", gap) for gap in gaps], explained, verdict)._replace(why=why)
 
     @cached_property
     def _built(self) -> Built | channel.GuestFailed:

@@ -15,6 +15,7 @@ from shoal.course.script.guest_messages import ScriptEnded
 from shoal.course.shell import outdated_clients
 from shoal.guest.machine import GuestMachine
 from shoal.judge.verdict import Verdict
+from shoal.node.model.gaps import Gap
 
 Reply = TypeVar("Reply")
 
@@ -47,7 +48,9 @@ class GuestLabCluster:
         gaps = tuple(dict.fromkeys(channel.describe_gaps(checked.gaps) + self._gaps))
         if certain.includes(condition, checked.verdict):
             gaps = ()
-        return outcome_given_gaps(gaps, condition, checked.verdict)._replace(look=checked.look)
+        return outcome_given_gaps([Gap("lacking", gap) for gap in gaps], condition, checked.verdict)._replace(
+            look=checked.look
+        )
 
     def _ask(self, request: GuestSetup | Condition, kind: type[Reply]) -> Reply | None:
         if self._trouble:

@@ -5,6 +5,7 @@ It bundles the lab, this copy of Shoal and its lock file, so that Gradescope giv
 
 from __future__ import annotations
 
+import hashlib
 import os
 import shlex
 import zipfile
@@ -13,6 +14,7 @@ from importlib.metadata import version
 from pathlib import Path
 
 from shoal.course.checks.rules import RULES
+from shoal.course.generated_files import set_aside
 from shoal.course.loading.load import FILE, LabFile
 from shoal.course.submissions import STARTERS
 from shoal.machine.installation import COMPANIONS
@@ -31,10 +33,11 @@ cp grades/*/results.json ../results/results.json
 """
 
 
-def write_autograder(file: LabFile, options: Sequence[str], path: Path) -> None:
+def write_autograder(file: LabFile, options: Sequence[str], path: Path) -> Path | None:
     """Write a lab's Gradescope autograder to the zip file ``path``. Raises OSError.
 
-    ``options`` are the command-line options that the autograder passes to `shoal grade`.
+    ``options`` are the command-line options that the autograder passes to `shoal grade`. If ``path`` is a
+    file that a person has made or changed, set it aside, and return its new path.
     """
     lock = next((candidate for candidate in LOCKS if candidate.is_file()), LOCKS[0])
     lab = file.parse_with_seed(0)
@@ -54,6 +57,7 @@ def write_autograder(file: LabFile, options: Sequence[str], path: Path) -> None:
         texts[os.path.normpath(f"lab/{file.name}/{file.table_path}")] = file.table
     contents = {f"lab/{file.name}/{name}": content for name, content in file.files}
     contents |= {name: text.encode() for name, text in texts.items()}
+    kept = set_aside(path) if path.is_file() and not _is_unedited_autograder(path) else None
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as archive:
         for name, content in contents.items():
             member = zipfile.ZipInfo(name)
@@ -65,3 +69,18 @@ def write_autograder(file: LabFile, options: Sequence[str], path: Path) -> None:
             folders[:] = sorted(set(folders) - {"__pycache__", "labs", *COMPANIONS})
             for name in sorted(names):
                 archive.write(Path(above, name), Path(above, name).relative_to(SHOAL.parent))
+        archive.comment = _digest_of_members(archive)
+    return kept
+
+
+def _is_unedited_autograder(path: Path) -> bool:
+    try:
+        with zipfile.ZipFile(path) as archive:
+            return archive.comment == _digest_of_members(archive)
+    except zipfile.BadZipFile:
+        return False
+
+
+def _digest_of_members(archive: zipfile.ZipFile) -> bytes:
+    members = [(member.filename, member.CRC) for member in archive.infolist()]
+    return hashlib.sha256(repr(members).encode()).hexdigest().encode()

@@ -1,14 +1,8 @@
-"""Grades a whole class. Each grade is written as soon as it is ready, so an interrupted run loses none.
-
-Each row below shows output files and who they are for:
-
-GRADES/index.html, grades.csv                                       for the teacher
-GRADES/STUDENT/index.html, results.json, junit.xml, grade.json      for each student
-"""
+"""Grades a whole class. Each grade is written as soon as it is ready, so an interrupted run loses none."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor, as_completed
 from dataclasses import dataclass
 from pathlib import Path
@@ -22,19 +16,17 @@ from shoal.course.earlier_work import migrate_old_submission
 from shoal.course.grade import Grade
 from shoal.course.guest.boot import fetch_supplies
 from shoal.course.job import TIME_LIMIT_S, GradingJob
-from shoal.course.lab import LabError
 from shoal.course.loading.load import LabFile
-from shoal.course.students import STUDENT, derive_student_seed, is_same_name, parse_student_file
+from shoal.course.students import STUDENT, parse_student_file
 from shoal.course.submissions import StudentWork, read_student_work
-from shoal.course.teacher import formats, pages
 from shoal.course.teacher.exports import Submission
+from shoal.course.teacher.grades_folder import GradesFolder
 from shoal.course.teacher.isolation import grade_in_subprocess
+from shoal.course.teacher.student_seeds import SeedChooser, grade_with_possible_seeds
 from shoal.course.values import canonical_form
-from shoal.decoding import prepared
 from shoal.pools.process_pool import assign_cpus
 from shoal.versions import stored_formats
 
-GRADE = "grade.json"
 REMOTE_JOBS = 128
 """How many submissions are in flight to remote machines at a time, by default."""
 COPIED_FACTS_MIN = 2
@@ -58,6 +50,10 @@ def _describe_undecided_checks(grade: Grade) -> Sequence[str]:
         # The logs that follow the first line are on the student's page.
         names.setdefault((mark.seen or mark.why).partition("\n")[0], []).append(f'"{mark.name}"')
     return [f"Undecided: {', '.join(checks)}: {seen.removesuffix('.')}." for seen, checks in names.items()]
+
+
+def _platform_ids(submissions: Mapping[str, Submission]) -> dict[str, str]:
+    return {name: submission.platform_id for name, submission in submissions.items()}
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,36 +80,33 @@ class ClassGrader:
         free: SimpleQueue[int] = SimpleQueue()
         for processor in processors:
             free.put(processor)
-        stop = Event()
+        stop, folder = Event(), GradesFolder(self.out, self.file)
+
+        def run(job: GradingJob) -> Grade:
+            processor = free.get()
+            try:
+                if machines:
+                    return machines.submit(grade_in_subprocess, job).result()
+                return grade_in_subprocess(job, processor, stop)
+            finally:
+                free.put(processor)
 
         def grade_submission(name: str) -> tuple[str, Grade, bool]:
-            job, refusal = self._prepare_job(submissions[name])
+            job, refusal = self._prepare_job(submissions[name], submissions.values())
             if refusal:
                 grade = msgspec.structs.replace(
                     job.make_grade_with_checks_skipped(str(refusal)), digest="refused"
                 )
-            elif (kept := self._read_stored_grade(name)) is not None and kept.digest == job.cache_key:
+            elif (kept := folder.read_grade(name)) is not None and kept.digest == job.cache_key:
                 return name, kept, False
             else:
-                processor = free.get()
-                try:
-                    grade = (
-                        machines.submit(grade_in_subprocess, job).result()
-                        if machines
-                        else grade_in_subprocess(job, processor, stop)
-                    )
-                finally:
-                    free.put(processor)
-            self._write_grade_files(name, grade)
+                grade = grade_with_possible_seeds(job, run)
+            folder.write_grade(name, grade)
             return name, grade, True
 
-        for file in self.out.glob(f"*/{GRADE}"):  # check formats before overwriting any file
-            try:
-                stored_formats.GRADE.check_json_version(file.read_bytes(), file)
-            except stored_formats.UnknownFormat as error:
-                raise LabError(str(error)) from None
+        folder.check_usable()
         fetch_supplies(self.file)  # a missing image ends the command before any grade is written
-        self.out.mkdir(mode=0o700, parents=True, exist_ok=True)
+        folder.prepare(_platform_ids(submissions))
         threads = ThreadPoolExecutor(len(processors))
         try:
             for done in as_completed([threads.submit(grade_submission, name) for name in submissions]):
@@ -122,38 +115,23 @@ class ClassGrader:
             stop.set()  # a judge process that was just starting may have missed Ctrl-C
             threads.shutdown(wait=False, cancel_futures=True)
 
-    def _prepare_job(self, submission: Submission) -> tuple[GradingJob, Exception | None]:
+    def _prepare_job(
+        self, submission: Submission, everyone: Iterable[Submission] = ()
+    ) -> tuple[GradingJob, Exception | None]:
         """Read a student's submission, and return (grading job, error).
 
         The error is None unless the submission is unreadable.
         """
-        student = submission.student
-        refusal: Exception | None = None
-        try:
-            work = read_student_work(submission.paths, self.file.name, self.file.parse_with_seed(0))
-            begun = parse_student_file(work.files.get(STUDENT, b""), STUDENT)
-        except (UnreadableSubmission, stored_formats.UnknownFormat) as error:
-            work, begun, refusal = StudentWork({}), {}, error
-        name, notes = begun.get("student", student), []
-        members = submission.members
-        if "student" not in begun:
-            lab = self.file.parse_with_seed(0)
-            if len(members) != 1 and not refusal and (lab.vary or not lab.submission):
-                notes.append(f'No {STUDENT} tells the name. It is graded with the values for "{student}".')
-        elif members and not (self.any_name or any(is_same_name(name, member) for member in members)):
-            notes.append(
-                f'The lab was started as "{name}". It is graded with the values for "{student}". '
-                "For a group, or another form of the name, the teacher can add --any-name."
-            )
-            name = student
-        if begun.get("course", self.course) != self.course:
-            notes.append(f'The lab was started for the course "{begun["course"]}", not for "{self.course}".')
-        seeds = (derive_student_seed(name, self.file.name, self.course), *self.more_seeds)
+        work, begun, refusal = self._read_work(submission)
+        others = (other for other in everyone if other.paths != submission.paths)  # a group shares its paths
+        chooser = SeedChooser(self.file, self.course, self.any_name, lambda other: self._read_work(other)[1])
+        choice = chooser.choose(submission, begun, work.files, others)
+        seeds = (choice.seed, *self.more_seeds)
         work = migrate_old_submission(work, self.file, seeds[0])
-        remarks = (*work.remarks, *notes)
+        remarks = work.remarks if refusal else (*work.remarks, *choice.remarks)
         job = GradingJob(
             self.file,
-            student,
+            submission.student,
             seeds,
             work.files,
             remarks,
@@ -162,26 +140,18 @@ class ClassGrader:
             confirms_failures=True,
             omitted=work.omitted if self.file.parse_with_seed(0).submission else (),
             supplies=fetch_supplies(self.file).digest,
+            unconfirmed_seed=choice.unconfirmed_seed,
+            has_unknown_seed=choice.is_unknown,
         )
         return job, refusal
 
-    def _read_stored_grade(self, name: str) -> Grade | None:
+    def _read_work(self, submission: Submission) -> tuple[StudentWork, dict[str, str], Exception | None]:
+        """Return a submission's files, its student.yaml, and the error if it is unreadable."""
         try:
-            return msgspec.json.decode((self.out / name / GRADE).read_bytes(), type=prepared(Grade))
-        except (FileNotFoundError, msgspec.DecodeError):
-            return None
-
-    def _write_grade_files(self, name: str, grade: Grade) -> None:
-        folder = self.out / name
-        folder.mkdir(exist_ok=True)
-        (folder / GRADE).unlink(missing_ok=True)
-        for file, write in (
-            ("index.html", pages.student_page),
-            ("results.json", formats.as_gradescope_json),
-            ("junit.xml", formats.as_junit_xml),
-            (GRADE, formats.as_json),  # written last: it marks the folder as complete
-        ):
-            (folder / file).write_text(write(grade), "utf-8")
+            work = read_student_work(submission.paths, self.file.name, self.file.parse_with_seed(0))
+            return work, parse_student_file(work.files.get(STUDENT, b""), STUDENT), None
+        except (UnreadableSubmission, stored_formats.UnknownFormat) as error:
+            return StudentWork({}), {}, error
 
     def write_class_summary(
         self, grades: Mapping[str, Grade], submissions: Mapping[str, Submission], strays: Sequence[str] = ()
@@ -192,10 +162,7 @@ class ClassGrader:
         """
         ordered = dict(sorted(grades.items()))
         remarks = [*self._remarks_for_teacher(ordered, submissions), *map(describe_skipped_file, strays)]
-        ids = {name: submission.platform_id for name, submission in submissions.items()}
-        (self.out / "index.html").write_text(pages.class_page(ordered, remarks), "utf-8")
-        (self.out / "grades.csv").write_text(formats.as_csv(ordered, ids), "utf-8-sig")
-        return remarks
+        return GradesFolder(self.out, self.file).write_summary(ordered, _platform_ids(submissions), remarks)
 
     def _remarks_for_teacher(
         self, named: Mapping[str, Grade], submissions: Mapping[str, Submission]

@@ -33,7 +33,7 @@ def as_gradescope_json(grade: Grade) -> str:
     """Return a grade as Gradescope's results.json (gradescope/autograder_samples, docs/specs.md).
 
     All feedback is marked as plain text, never as HTML. An undecided check has neither a score nor a status.
-    Gradescope demands a total, which has the decided points.
+    Its grade has no total either, because Gradescope would record the undecided points as lost.
     """
     tests = [
         {
@@ -52,7 +52,7 @@ def as_gradescope_json(grade: Grade) -> str:
         for number, mark in enumerate(grade.marks, 1)
     ]
     whole = {
-        "score": grade.points,
+        **({} if grade.needs_review else {"score": grade.points}),
         "output": _notice_and_notes(grade),
         "output_format": "text",
         "tests": tests,
@@ -89,38 +89,33 @@ def as_junit_xml(grade: Grade) -> str:
 def as_csv(grades: Mapping[str, Grade], ids: Mapping[str, str]) -> str:
     """Return the grades as CSV, with a row for each student. Undecided points leave their cells empty.
 
-    ``ids`` has each student's ID on the learning platform. Both mappings are keyed by the name of the
-    student's output folder, and must not be empty. Add new columns only at the end, because spreadsheets
-    refer to columns by position.
+    ``ids`` has the students' IDs on the learning platform. Both mappings are keyed by the name of the
+    student's output folder, and ``grades`` must not be empty. Add new columns only at the end, because
+    spreadsheets refer to columns by position.
     """
-    text = io.StringIO()
-    writer = csv.writer(text)
     checks = [mark.name for mark in next(iter(grades.values())).marks]
-    writer.writerow(
+    rows = [
         ["student", "folder", "points", "of", *checks, "platform_id", "undecided", "real_programs", "remarks"]
-    )
+    ]
     for folder, grade in grades.items():
-        name, identity = _escape_formula(grade.student), _escape_formula(ids[folder])
-        points = ["" if mark.undecided else mark.points for mark in grade.marks]
-        total = "" if grade.needs_review else grade.points
-        remarks = _escape_formula(" ".join((grade.review_notice, *grade.remarks)).strip())
-        undecided = _escape_formula("; ".join(mark.name for mark in grade.marks if mark.undecided))
-        writer.writerow(
+        rows.append(
             [
-                name,
+                _escape_formula(grade.student),
                 folder,
-                total,
-                grade.points_max,
-                *points,
-                identity,
-                undecided,
+                "" if grade.needs_review else str(grade.points),
+                str(grade.points_max),
+                *("" if mark.undecided else str(mark.points) for mark in grade.marks),
+                _escape_formula(ids.get(folder, "")),
+                _escape_formula("; ".join(mark.name for mark in grade.marks if mark.undecided)),
                 "yes" if grade.real_programs else "",
-                remarks,
+                _escape_formula(" ".join((grade.review_notice, *grade.remarks)).strip()),
             ]
         )
+    text = io.StringIO()
+    csv.writer(text).writerows(rows)
     return text.getvalue()
 
 
 def _escape_formula(cell: str) -> str:
     """Keep a spreadsheet from evaluating a cell as a formula."""
-    return cell if not cell or cell[0].isalnum() else f"'{cell}"
+    return cell if not cell or cell[0].isalnum() or cell[0] == "'" else f"'{cell}"

@@ -28,6 +28,7 @@ from shoal.course.grade import Grade
 from shoal.course.grading import Grading, grade_in_guest, grade_in_jails, regrade_if_needed
 from shoal.course.job import GradingJob
 from shoal.course.lab import LabError
+from shoal.course.students import PROGRAMS
 from shoal.decoding import prepared
 from shoal.machine import timeouts
 from shoal.pools.process_pool import exclude_cwd_from_child_imports, exit_when_parent_exits
@@ -65,6 +66,7 @@ def _supervise_grading_process(job: GradingJob, processor: int | None, stop: Eve
     context = _start_fork_server()
     ours, theirs = context.Pipe(duplex=False)
     limit_s = TIME_LIMITS * job.time_limit_s * len(job.seeds) * timeouts.timeout_scale_factor()
+    limit_s *= max(1, len(job.files.keys() & PROGRAMS))
     if job.files.keys() & SLOW_FILES:
         limit_s *= SLOW_FACTOR
     with ours, tempfile.TemporaryDirectory(prefix="shoal-") as place:

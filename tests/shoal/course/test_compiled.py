@@ -10,6 +10,7 @@ import pytest
 from shoal.course.grade import Grade
 from shoal.course.grading import NOT_BUILT, grade
 from shoal.course.loading.load import find
+from shoal.course.programs import prepare_programs
 from shoal.course.submissions import add_starter_library
 from shoal.course.workplace import StudentLabFolder
 from shoal.maelstrom.programs.compiled.builder import BuildError, CompilerRunner
@@ -100,14 +101,16 @@ def test_a_go_program_gets_the_library_only_if_it_needs_it() -> None:
     assert "Node.java" in add_starter_library({"Main.java": b""})
 
 
-@pytest.mark.slow
-def test_a_file_main_is_graded_in_place_of_source_and_the_grade_says_so(tmp_path: Path) -> None:
-    (tmp_path / "lab").mkdir()
-    (tmp_path / "lab/main.rs").write_text("use serde;")
-    (tmp_path / "lab/main").write_text("#!/bin/sh\nexit 7\n")
-    found = graded(tmp_path, "rust")
-    assert "exit code 7" in found.marks[0].seen
-    assert 'Without the file "main", Shoal would build main.rs.' in found.notes
+@pytest.mark.long
+@pytest.mark.parametrize(("source", "is_graded"), [("use serde;", True), ("fn main() {}", False)])
+def test_a_binary_counts_only_if_its_source_cannot_be_built(
+    source: str, is_graded: bool, tmp_path: Path
+) -> None:
+    (tmp_path / "main.rs").write_text(source)
+    (tmp_path / "main").write_bytes(b"\x7fELF /rustc/")
+    files = {path.name: path.read_bytes() for path in tmp_path.iterdir()}
+    with compiler_for("main.rs"):
+        assert [name for name, _ in prepare_programs(files, tmp_path)] == ["main.rs", *["main"] * is_graded]
 
 
 def test_another_language_in_a_started_lab_is_not_ignored(tmp_path: Path) -> None:
