@@ -2,8 +2,10 @@
 
 import ast
 import asyncio
+import hashlib
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -167,6 +169,60 @@ def test_unittest_times_and_selects_its_tests_and_reports_their_requests(run, tm
     assert (tests[0].name, tests[0].began + 0.05 <= tests[0].body_began < request.began) == (ADD, True)
 
 
+FAILURES = """
+import unittest
+class Plain(unittest.TestCase):
+    def test_assertion(self): self.assertEqual(1, 2)
+    def test_error(self): 1 / 0
+    def test_subtest(self):
+        with self.subTest(1): self.assertTrue(0)
+    def test_cause(self):
+        try: self.assertIn(1, [])
+        except AssertionError as error: raise KeyError from error
+class Prepared(unittest.TestCase):
+    def setUp(self): self.assertIsNone(1)
+    def test_nothing(self): pass
+class Cleaned(unittest.TestCase):
+    def tearDown(self): self.assertIsNone(2)
+    def test_nothing(self): self.addCleanup(lambda: self.fail())
+class Async(unittest.IsolatedAsyncioTestCase):
+    async def test_assertion(self): self.assertEqual(3, 4)
+class OfDjango(django.test.SimpleTestCase):
+    def test_view(self): post("/notes/0")
+    def test_answer(self): self.assertContains(post("/notes/1"), "eleven", status_code=201)
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "runner",
+    ["-m unittest test_web", "-m pytest -p no:shoal --tb=native test_web.py", "-m pytest -p no:shoal"],
+)
+def test_each_failure_names_the_same_lines_as_without_the_plugins(run, tmp_path, runner):
+    (tmp_path / "test_web.py").write_text(APPLICATIONS["django"] + FAILURES)
+    command = f"{sys.executable} {runner}"
+    assert run(f"! {command} >with 2>&1; ! PYTHONPATH= {command} >without 2>&1 || :").timeline.tests
+    shown, usual = (
+        re.findall(r'test_web.py(?:", line |:)(\d+)', (tmp_path / name).read_text())
+        for name in ("with", "without")
+    )
+    assert (shown, len(usual) >= 10) == (usual, True)
+
+
+def test_a_case_can_be_pickled_as_the_parallel_runner_of_django_does_with_a_failed_subtest(run, tmp_path):
+    case = "class One(django.test.SimpleTestCase):\n def test_it(self): pickle.loads(pickle.dumps(self))"
+    (tmp_path / "test_web.py").write_text(f"{APPLICATIONS['django']}import pickle\n{case}")
+    run(f"{sys.executable} -m unittest test_web")
+
+
+@pytest.mark.slow
+def test_the_log_has_no_query_but_tells_queries_apart(run, tmp_path):
+    requests = "def test_it():\n for token in 'aba': post(f'/notes/1?token={token}-secret')"
+    (tmp_path / "test_web.py").write_text(APPLICATIONS["flask"] + requests)
+    first, other, again = (request.target for request in run(f"{PYTEST} test_web.py").requests)
+    assert ("secret" in first, first == again, first == other) == (False, True, False)
+
+
 def test_the_sitecustomize_of_the_user_still_runs(run, tmp_path):
     (tmp_path / "sitecustomize.py").write_text("import builtins; builtins.was_run = True")
     check = "import sys; assert was_run and 'unittest' not in sys.modules"
@@ -203,7 +259,8 @@ def test_the_requests_to_a_server_in_node_are_reported(run, tmp_path, monkeypatc
     (folder := tmp_path / "with space").mkdir()
     began = time.monotonic()
     report = run("node tests.js", folder=folder)
-    assert answers_in(report) == [("POST", "/notes?a=1", 201), ("POST", "/gone", 0), ("POST", "/stuck", 0)]
+    hidden = f"/notes?{hashlib.sha256(b'a=1').hexdigest()[:8]}"
+    assert answers_in(report) == [("POST", hidden, 201), ("POST", "/gone", 0), ("POST", "/stuck", 0)]
     first = report.requests[0]
     assert (first.size, 0 < first.began < first.ended < time.monotonic() - began) == (5, True)
     assert (tmp_path / "other").read_text().startswith("--no-warnings --require")

@@ -3,12 +3,13 @@
 import functools
 import sys
 import zlib
+from hashlib import sha256
 from os import getpid
 from typing import Any, Callable
 
 from .log import VARIABLE, now, report
 
-REQUESTS_MAX, TARGET_LENGTH_MAX = 20_000, 500
+REQUESTS_MAX, PATH_LENGTH_MAX, DIGEST_LENGTH = 20_000, 500, 8
 """These keep the log small. If a process serves more requests, Shoal uses none of that run's requests."""
 SERVER_ERROR = 500
 """The status that a server would send for an exception, which a test client raises in the test instead."""
@@ -21,7 +22,9 @@ class _Request:
     count = 0
 
     def __init__(self, method: str, path: str, query: str) -> None:
-        self._method, self._target, self._began = method, f"{path}?{query}"[:TARGET_LENGTH_MAX], now()
+        # A query can hold a token, and Shoal only needs to tell one query from another.
+        digest = sha256(query.encode(errors="replace")).hexdigest()[:DIGEST_LENGTH] if query else ""
+        self._method, self._target, self._began = method, f"{path[:PATH_LENGTH_MAX]}?{digest}", now()
         self.status = self.size = self.digest = 0
         self._is_reported = False
 

@@ -8,7 +8,8 @@ const path = require("path");
 
 const LOG = path.join(__dirname, "log");
 const REQUESTS_MAX = 20000;
-const TARGET_LENGTH_MAX = 500;
+const PATH_LENGTH_MAX = 500;
+const DIGEST_LENGTH = 8;
 // Tests may replace these with fakes.
 const { closeSync, openSync, writeFileSync, writeSync } = fs;
 const { hrtime } = process;
@@ -39,9 +40,18 @@ function report(entry) {
   }
 }
 
+/** A query can hold a token, and Shoal only needs to tell one query from another. */
+function withQueryAsDigest(url) {
+  const [start, ...query] = url.split("?");
+  const shown = start.slice(0, PATH_LENGTH_MAX);
+  if (!query.length) return shown;
+  const digest = require("crypto").createHash("sha256").update(query.join("?")).digest("hex");
+  return `${shown}?${digest.slice(0, DIGEST_LENGTH)}`;
+}
+
 function follow(request, response) {
   const { method } = request;
-  const target = String(request.url).slice(0, TARGET_LENGTH_MAX);
+  const target = withQueryAsDigest(String(request.url));
   const began = now();
   const hash = require("crypto").createHash("sha256");
   let size = 0;

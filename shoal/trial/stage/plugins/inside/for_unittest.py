@@ -1,11 +1,15 @@
 """Has unittest, and so Django, run only the tests that `shoal try` names, and tell it when each test runs."""
 
+import contextlib
 import os
 import sys
-from typing import Any, List
+from typing import Any, Iterator, List
 
 from .log import VARIABLE
 from .sessions import Session
+
+__unittest = True
+"""Makes unittest skip this module's frames. It would take the first for the test, and cut off the rest."""
 
 
 def take_part() -> None:
@@ -46,6 +50,28 @@ def _count_problems(result: Any) -> int:
     return sum(len(getattr(result, name, ())) for name in ("errors", "failures", "skipped"))
 
 
+@contextlib.contextmanager
+def _timing_bodies(case_class: Any, session: Session) -> Iterator[None]:
+    """Wrap the method that calls a test's body, since Python 3.8. A case itself must stay fit for pickle."""
+    own = vars(case_class).get("_callTestMethod")
+    call: Any = getattr(case_class, "_callTestMethod", None)
+
+    def call_body(case: Any, method: Any) -> None:
+        session.begin_body()
+        try:
+            call(case, method)
+        finally:
+            session.end_body()
+
+    case_class._callTestMethod = call_body
+    try:
+        yield
+    finally:
+        del case_class._callTestMethod
+        if own is not None:
+            case_class._callTestMethod = own
+
+
 def _timing(run_case: Any, session: Session) -> Any:
     running: List[Any] = []
 
@@ -53,24 +79,15 @@ def _timing(run_case: Any, session: Session) -> Any:
         if running:  # a test runs another test
             return run_case(case, result)
         problems = _count_problems(result)
-
-        def call_body(method: Any) -> None:
-            session.begin_body()
-            try:
-                type(case)._callTestMethod(case, method)
-            finally:
-                session.end_body()
-
-        vars(case)["_callTestMethod"] = call_body  # unittest calls it since Python 3.8
         running.append(case)
         session.begin_test(_name_of(case))
         try:
-            return run_case(case, result)
+            with _timing_bodies(type(case), session):
+                return run_case(case, result)
         finally:
             if _count_problems(result) > problems:
                 session.note_failure()
             session.end_test()
             running.clear()
-            vars(case).pop("_callTestMethod", None)
 
     return run
