@@ -15,6 +15,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TypeAlias
 
+from shoal.masking.files import CannotMask, mask_file
+from shoal.masking.known import known_secrets
 from shoal.node.text import without_terminal_codes
 
 RUN_BYTES_MAX, RECENT_BYTES_MAX, KEPT_BYTES_MAX = 32 << 20, 128 << 20, 256 << 20
@@ -125,10 +127,13 @@ class NamedFiles:
                 if not os.path.exists(path):
                     yield f"a later run of the tests has deleted {shown}, which was too large to keep"
             elif not _has_content(path, content):
-                copy = target / str(shown).lstrip("/")
+                copy = target / known_secrets.mask_text(str(shown)).lstrip("/")
                 try:
+                    masked = mask_file(content)
                     copy.parent.mkdir(parents=True, exist_ok=True)
-                    copy.write_bytes(content)
+                    copy.write_bytes(masked)
+                except CannotMask as error:
+                    yield f"{shown} is lost, because Shoal cannot mask its secrets: {error}"
                 except OSError as error:
                     yield f"{shown} is lost, because {copy} cannot be written: {error.strerror}"
                 else:

@@ -23,7 +23,7 @@ from shoal.trial.runner import ExperimentRunner
 from shoal.trial.saved import scenario_of_finding
 
 FILES_FOLDER = "shoal-try-files"
-"""It lies beside the scenarios, which CI jobs publish, because no secret in these files is masked."""
+"""It lies beside the scenarios, which CI jobs publish, because a picture or a video can show a secret."""
 
 WriteScenario = Callable[[Scenario, Path], str | None]
 """Returns the text of the written file, or None if it cannot be written."""

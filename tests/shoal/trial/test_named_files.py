@@ -1,14 +1,19 @@
 """The files that a finding's tests name exist after the run, even if later runs of the tests delete them."""
 
+import gzip
+import io
 import os
 import shutil
 import time
+import zipfile
 from pathlib import Path
 from unittest import mock
 
 import pytest
 
 from shoal.cli.try_runs import TryCommand
+from shoal.masking.known import known_secrets
+from shoal.masking.rules import Source
 from shoal.trial import named_files
 from shoal.trial.entry import ProjectTrial
 from shoal.trial.named_files import NamedFiles
@@ -111,3 +116,49 @@ def test_a_search_that_reaches_its_limit_says_so(tmp_path, monkeypatch):
     monkeypatch.setattr(named_files, "ENTRIES_MAX", 2)
     (note,) = notes_after_loss(tmp_path, ["a/b/c/res/t.zip"], "res/t.zip")
     assert "may be lost" in note
+
+
+def zipped(content):
+    with zipfile.ZipFile(packed := io.BytesIO(), "w", zipfile.ZIP_DEFLATED) as archive:
+        archive.writestr("trace.network", content)
+    return packed.getvalue()
+
+
+def unzipped(content):
+    return zipfile.ZipFile(io.BytesIO(content)).read("trace.network")
+
+
+def saved_copy(folder, content):
+    """Return the notes on a file that a later run deletes, and the contents of its copies."""
+    known_secrets.add_variables({"API_TOKEN": "tok-4f9a8b7c6d5e"}, Source.DECLARED)
+    (file := folder / "trace").write_bytes(content)
+    files = NamedFiles(str(folder))
+    files.read_after_failure("see trace", time.time())
+    files.keep("see trace")
+    file.unlink()
+    notes = "".join(files.save_lost("see trace", folder / "kept"))
+    return notes, [copy.read_bytes() for copy in folder.glob("kept/*")]
+
+
+@pytest.mark.parametrize(
+    ("pack", "unpack", "mask"),
+    [
+        (bytes, bytes, b"<secret:API_TOKEN>"),
+        (lambda text: b"\0" + text, lambda data: data[1:], b"*" * 16),
+        (zipped, unzipped, b"<secret:API_TOKEN>"),
+        (
+            lambda text: gzip.compress(zipped(text)),
+            lambda data: unzipped(gzip.decompress(data)),
+            b"<secret:API_TOKEN>",
+        ),
+    ],
+    ids=["text", "binary", "zip", "nested"],
+)
+def test_a_saved_file_has_its_secrets_masked(tmp_path, pack, unpack, mask):
+    _, [copy] = saved_copy(tmp_path, pack(b"Bearer tok-4f9a8b7c6d5e\n"))
+    assert unpack(copy) == b"Bearer " + mask + b"\n"
+
+
+def test_an_archive_that_cannot_be_read_is_not_saved(tmp_path):
+    notes, copies = saved_copy(tmp_path, zipped(b"tok-4f9a8b7c6d5e")[:-30])
+    assert ("cannot mask its secrets" in notes, copies) == (True, [])
