@@ -46,6 +46,7 @@ _MNT_DETACH = 2
 _RESOLVE_NO_SYMLINKS, _RESOLVE_BENEATH, _RESOLVE_IN_ROOT = 0x4, 0x8, 0x10
 _PR_SET_DUMPABLE, _PR_SET_SECCOMP, _PR_SET_NO_NEW_PRIVS = 4, 22, 38
 _PR_SET_SECUREBITS, _SECBIT_NOROOT = 28, 1
+_PR_SET_CHILD_SUBREAPER = 36
 _PR_SET_PDEATHSIG, _SIGKILL, _ADDR_NO_RANDOMIZE = 1, 9, 0x4_0000
 _SECCOMP_MODE_FILTER, _SECCOMP_SET_MODE_FILTER = 2, 1
 _LINUX_CAPABILITY_VERSION_3 = 0x2008_0522
@@ -239,6 +240,11 @@ def set_dumpable() -> None:
 def set_parent_death_signal() -> None:
     """Have this process killed when the thread that started it ends (prctl(2), PR_SET_PDEATHSIG)."""
     _prctl(_PR_SET_PDEATHSIG, _SIGKILL)
+
+
+def adopt_orphans() -> None:
+    """Make this process the parent of its descendants whose parents end (PR_SET_CHILD_SUBREAPER)."""
+    _prctl(_PR_SET_CHILD_SUBREAPER, 1)
 
 
 def disable_aslr() -> bool:

@@ -16,9 +16,9 @@ from shoal.cluster.testbed.compose.runner import (
 from shoal.cluster.testbed.compose_files import find_compose_files, locate_project
 from shoal.engines.python_warning import warn_in_command
 from shoal.scenario.worlds.testbed import Unsupported
-from shoal.trial.live.deployment import require_published_ports_free
 from shoal.trial.live.discovery import find_project
 from shoal.trial.live.hosting import run_experiments_on_live_cluster
+from shoal.trial.live.own_servers import require_published_ports_free
 from shoal.trial.live.preparation import check_options, place_project
 from shoal.trial.live.saved_findings import play_finding
 from shoal.trial.options import TryCommandOptions

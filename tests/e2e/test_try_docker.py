@@ -226,14 +226,16 @@ def test_the_tests_can_start_containers_of_their_own(project):
 def test_what_would_undo_an_experiment_is_refused_with_its_reason(project):
     script = f"""
         docker compose exec -T web {TEST} localhost:8000
-        docker compose restart store 2>&1 | grep 'Shoal refuses to restart store'
+        docker compose pause store 2>&1 | grep 'Shoal refuses to pause store'
         docker -l info -H "$HER_ENGINE" ps 2>&1 | grep 'Shoal refuses docker -H'
         DOCKER_HOST=$HER_ENGINE docker ps | grep notes-web-1
         test "$(docker network ls --filter type=builtin | grep -c notes_default)" = 0
         docker ps --filter colour=red 2>&1 | grep -i 'invalid filter'
         docker swarm leave 2>&1 | grep 'Shoal refuses to serve POST /swarm'
     """
-    assert sum("Shoal has refused" in note for note in project.try_script(script)["notes"]) == 2
+    result = project.try_script(script)
+    assert sum("Shoal has refused" in note for note in result["notes"]) == 3
+    assert "Shoal has refused to pause store" in str(result["undecided"])
 
 
 @pytest.mark.long

@@ -110,7 +110,7 @@ class ContainerReplacer:
                 if not self._leaving:
                     self._all_gone.set()
             await self._all_gone.wait()
-            await ask("POST", f"/containers/create?name={quote(name)}", _create_request_body(inspected))
+            await ask("POST", f"/containers/create?name={quote(name)}", create_request_body(inspected))
         except _ReplacementRefused as refused:
             return refused.outcome
         return await self._docker.change_state(name, "start")
@@ -132,7 +132,7 @@ async def recreate_with_empty_volumes(testbed: Testbed, name: str, placed: Track
             await ask("DELETE", f"/volumes/{quote(volume['Name'])}?force=1")
             if PROJECT_LABEL in (volume["Labels"] or {}):  # the others were anonymous
                 await ask("POST", "/volumes/create", {key: volume[key] for key in ("Name", "Labels")})
-        await ask("POST", f"/containers/create?name={quote(name)}", _create_request_body(inspected))
+        await ask("POST", f"/containers/create?name={quote(name)}", create_request_body(inspected))
         await ask("POST", f"/containers/{quote(name)}/start")
     except _ReplacementRefused as refused:
         return refused.outcome
@@ -182,7 +182,7 @@ async def _private_volumes(
     return volumes
 
 
-def _create_request_body(inspected: Any) -> dict[str, Any]:
+def create_request_body(inspected: Any) -> dict[str, Any]:
     """Return the body of POST /containers/create for a container like the inspected one."""
     own_name = inspected["Id"][:12]
     endpoints = {

@@ -1,4 +1,4 @@
-"""Writes the commands `docker` and `docker-compose` that come first on the PATH of the tests.
+"""Writes the commands `docker`, `docker-compose` and `sudo` that come first on the PATH of the tests.
 
 They undo the variables, and refuse the options, with which a script would leave the project's engine. They
 turn BuildKit off, and lend Shoal's Compose to a user who has none.
@@ -14,12 +14,15 @@ from pathlib import Path
 from shoal.cluster.live.compose_binary import PLUGIN
 from shoal.cluster.testbed.compose_files import compose_command
 
+OTHER_ENGINE, REFUSALS_FILE = "option", "refusals"
+"""That file gets a line with this word for each refused option, since scripts hide errors."""
 _UNSET = ("DOCKER_CONTEXT", "DOCKER_TLS", "DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH")
 _REFUSE_OTHER_ENGINES = """is_value=
 for word; do
     case $is_value$word in
     -H*|--host|--host=*|-c*|--context|--context=*)
         echo "Shoal refuses docker $word, because it leads away from the project: leave it out" >&2
+        echo "$refusal ${word%%[=:]*}" >>"$refusals"
         exit 125;;
     --config|-l|--log-level|--tlscacert|--tlscert|--tlskey) is_value=value;;
     -*|value*) is_value=;;
@@ -27,6 +30,9 @@ for word; do
     esac
 done"""
 """Reads the options before the docker command's first word."""
+_SKIP_SUDO = """[ "$1" = -E ] || [ "$1" = -n ] && case $2 in docker|docker-compose) shift;; esac
+case $1 in docker|docker-compose) exec "$@";; esac"""
+"""sudo would drop the variables and the PATH. The project's engine needs no root."""
 
 
 def variables_for_engine(socket: Path) -> dict[str, str]:
@@ -52,7 +58,10 @@ def write_commands(folder: Path, socket: Path) -> dict[str, str]:
     scripts = {"docker-compose": [run_compose]}
     if docker := shutil.which("docker"):
         lending = [] if compose == PLUGIN else [f'if [ "$1" = compose ]; then shift; {run_compose}; fi']
-        scripts["docker"] = [_REFUSE_OTHER_ENGINES, *lending, f'exec {shlex.quote(docker)} "$@"']
+        logging = f"refusal={OTHER_ENGINE} refusals={shlex.quote(str(socket.with_name(REFUSALS_FILE)))}"
+        scripts["docker"] = [logging, _REFUSE_OTHER_ENGINES, *lending, f'exec {shlex.quote(docker)} "$@"']
+    if sudo := shutil.which("sudo"):
+        scripts["sudo"] = [_SKIP_SUDO, f'exec {shlex.quote(sudo)} "$@"']
     folder.mkdir(mode=0o700, exist_ok=True)
     for name, lines in scripts.items():
         (folder / name).write_text("\n".join([*start, *lines, ""]))

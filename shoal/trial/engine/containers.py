@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import AsyncGenerator, Awaitable, Mapping
+from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import Any, TypeVar
 
@@ -19,13 +19,13 @@ from shoal.node.api.http import (
     json_response,
 )
 from shoal.node.api.router import route
-from shoal.node.errors import Conflict, NotFound, Unavailable
-from shoal.scenario.compose.idle import may_end
-from shoal.scenario.compose.names import CLIENT, NAME, PROJECT_LABEL, SERVICE_LABEL
+from shoal.node.errors import Conflict, NotFound
+from shoal.scenario.compose.names import PROJECT_LABEL, SERVICE_LABEL
 from shoal.scenario.worlds.testbed import Unsupported
-from shoal.trial.engine.creation import RESTARTING, ContainerCreator, environment_of_tests
+from shoal.trial.engine.changes import ProjectChanger
+from shoal.trial.engine.creation import ContainerCreator, environment_of_tests
 from shoal.trial.engine.events import EventRoutes
-from shoal.trial.engine.handles import NUMBER_LABEL, ONE_OFF_LABEL, Handle, new_id
+from shoal.trial.engine.handles import NUMBER_LABEL, ONE_OFF_LABEL, is_of_shoal, new_id
 from shoal.trial.engine.hosts import json_of, with_body, with_query
 from shoal.trial.engine.resources import real_name, with_shown_networks
 from shoal.trial.engine.state import EngineState
@@ -33,8 +33,6 @@ from shoal.trial.engine.state import EngineState
 EXECS_MAX = 10_000
 """Each exec is remembered until its run of the tests ends. Further ones are refused, with a note."""
 _FILTERS_OF_HANDLES = ("id", "name", "label", "status")
-_ONLY_EXPERIMENTS = "that would change the project during an experiment: leave out the tests that do it"
-_ENDING_SIGNALS = ("", "KILL", "9", "TERM", "15", "INT", "2", "QUIT", "3")
 _STREAMS = ("AttachStdout", "AttachStderr")
 Value = TypeVar("Value")
 
@@ -42,30 +40,18 @@ Value = TypeVar("Value")
 class ContainerRoutes:
     """The routes of containers and execs."""
 
-    def __init__(self, state: EngineState, creator: ContainerCreator, events: EventRoutes) -> None:
+    def __init__(
+        self, state: EngineState, creator: ContainerCreator, events: EventRoutes, changer: ProjectChanger
+    ) -> None:
         self._state, self._hosts, self._creator, self._events = state, state.hosts, creator, events
-
-    async def _locate(self, request: Request, term: str) -> tuple[Handle | None, str, Request]:
-        """Return the handle of a container if it has one, its host, and the request for that host."""
-        if handle := self._state.run.handles.find(term):
-            path = request.path.replace(f"/containers/{term}", f"/containers/{handle.container}", 1)
-            return handle, handle.host, replace(request, path=path)
-        if host := self._state.run.containers.get(term):
-            return None, host, request
-        for host, shown in (await self._hosts.get_from_all(f"/containers/{term}/json")).items():
-            if not _is_of_shoal(shown["Name"], shown["Config"]["Labels"]):
-                return None, host, request
-        raise NotFound(f"No such container: {term}")
-
-    def _require_right_project(self) -> None:
-        if self._state.settings.declarations.wanted:
-            raise Unavailable(RESTARTING)
+        self._changer, self._locate = changer, state.locate
 
     @route("GET", "/containers/json")
     async def list_containers(self, request: Request) -> Answer:
         """List the handles and the tests' own containers."""
         state, wanted = self._state, dict(filters.parse(request.query_value("filters")))
         project, entries = state.project_name_in(request), []
+        await self._changer.before_look(request, state.run.handles.all)
         passed = {name: values for name, values in wanted.items() if name not in _FILTERS_OF_HANDLES}
         if "network" in passed:
             passed["network"] = tuple(real_name(state, "networks", name) for name in passed["network"])
@@ -73,7 +59,7 @@ class ContainerRoutes:
             with_query(request, all="1", limit="0", filters=json.dumps(passed))
         )
         for real in (entry for listed in lists for entry in listed):
-            if not _is_of_shoal(real["Names"][0], real["Labels"]):
+            if not is_of_shoal(real["Names"][0], real["Labels"]):
                 entries.append(real)
             is_hidden = state.first_fault_at and real["Names"][0][1:] in state.working_states
             entries += [
@@ -106,7 +92,8 @@ class ContainerRoutes:
                 return self._pretend_to_create(request.query_value("name"), labels)
             if is_service and replica:
                 return self._create_handle(request.query_value("name"), service, replica, labels)
-        self._require_right_project()
+        await self._state.require_right_project()
+        await self._changer.before_use()
         return await self._creator.create(request)
 
     def _pretend_to_create(self, name: str, labels: Mapping[str, str]) -> Answer:
@@ -128,83 +115,13 @@ class ContainerRoutes:
         if awaited := self._state.run.awaited.get(term):
             return json_response(awaited)
         handle, host, request = await self._locate(request, term)
+        await self._changer.before_look(request, [handle])
         if (shown := json_of(answer := await self._hosts.send(host, request))) is None:
             return answer
         shown = with_shown_networks(self._state, shown)
         if handle:
             shown["State"] = self._state.hiding_faults(handle.container, shown["State"])
         return json_response(handle.as_inspected(self._state.project_name, shown) if handle else shown)
-
-    @route("POST", "/containers/{id}/start")
-    async def start_container(self, request: Request, term: str) -> Answer:
-        """Start a container of the tests. A handle only shows the state of its container again."""
-        self._require_right_project()
-        handle, host, request = await self._locate(request, term)
-        if handle is None:
-            return await self._hosts.send(host, request)
-        ended = await self._start_if_failed(handle, request)
-        if handle.status == "running" and ended is None:
-            return Response(204)
-        if handle.status == "exited":
-            handle.stopped = asyncio.Event()
-        handle.status = "running"
-        self._events.emit(handle, "start")
-        if ended is not None:
-            self._events.emit(handle, "die", exitCode=str(ended))
-        return Response(204)
-
-    async def _start_if_failed(self, handle: Handle, start: Request) -> int | None:
-        """Start a service that has failed before any fault. Return the exit code of one that stays ended."""
-        state, declarations = self._state, self._state.settings.declarations
-        real = await self._hosts.get(handle.host, f"/containers/{handle.container}/json")
-        if real is None or (shown := state.hiding_faults(handle.container, real["State"]))["Running"]:
-            return None
-        if shown["ExitCode"] and state.first_fault_at is None:  # it may have lacked what the tests prepare
-            await self._hosts.send(handle.host, start)
-            return None
-        if not declarations.is_fixed and may_end(declarations.latest.model, handle.service):
-            declarations.leave_to_tests(handle.service)
-            raise Unavailable(RESTARTING)
-        return int(shown["ExitCode"])
-
-    @route("POST", "/containers/{id}/stop", "/containers/{id}/kill")
-    async def stop_container(self, request: Request, term: str) -> Answer:
-        """Stop a container of the tests. A service goes on running behind its stopped handle."""
-        handle, host, request = await self._locate(request, term)
-        if handle is None:
-            return await self._hosts.send(host, request)
-        is_kill = request.path.endswith("/kill")
-        if is_kill and request.query_value("signal").upper().removeprefix("SIG") not in _ENDING_SIGNALS:
-            raise self._state.refusal(f"send a signal to {handle.service}", _ONLY_EXPERIMENTS)
-        self._stop_handle(handle)
-        return Response(204)
-
-    def _stop_handle(self, handle: Handle) -> None:
-        if handle.status == "running":
-            handle.status = "exited"
-            self._events.emit(handle, "die", exitCode="0")
-            self._events.emit(handle, "stop")
-            if not self._is_replaced(handle):
-                self._state.note("your tests stop services, which Shoal keeps running for its experiments")
-        handle.stopped.set()
-
-    def _is_replaced(self, handle: Handle) -> bool:
-        """Return whether Compose has created a successor, as `up` does for a container it has not made."""
-        return any(
-            other.container == handle.container and other is not handle
-            for other in self._state.run.handles.all
-        )
-
-    @route("DELETE", "/containers/{id}")
-    async def remove_container(self, request: Request, term: str) -> Answer:
-        """Remove a container of the tests, or a handle."""
-        handle, host, request = await self._locate(request, term)
-        if handle is None:
-            return await self._hosts.send(host, request)
-        self._stop_handle(handle)
-        self._state.run.handles.all.remove(handle)
-        self._events.emit(handle, "destroy")
-        return Response(204)
 
     @route("POST", "/containers/{id}/rename")
     async def rename_container(self, request: Request, term: str) -> Answer:
@@ -217,16 +134,6 @@ class ContainerRoutes:
         handle.name = request.query_value("name").removeprefix("/")
         return Response(204)
 
-    @route("POST", *(f"/containers/{{id}}/{verb}" for verb in ("restart", "pause", "unpause", "update")))
-    async def change_container(self, request: Request, term: str) -> Answer:
-        """Change a container of the tests. A restart of a service would repair what a fault has broken."""
-        handle, host, request = await self._locate(request, term)
-        if handle is not None:
-            raise self._state.refusal(
-                f"{request.path.rpartition('/')[2]} {handle.service}", _ONLY_EXPERIMENTS
-            )
-        return await self._hosts.send(host, request)
-
     @route("POST", "/containers/{id}/wait")
     async def wait_for_container(self, request: Request, term: str) -> Answer:
         """Wait until a container ends, or its handle is stopped."""
@@ -234,13 +141,18 @@ class ContainerRoutes:
         answer = await self._hosts.send(host, request)
         if handle is None or not isinstance(answer, StreamingResponse):
             return answer
-        last = json_bytes({"StatusCode": 0, "Error": None})
-        return replace(answer, pieces=_pieces_until(handle.stopped, answer.pieces, last))
+        await self._changer.before_look(request, [handle])
+
+        def result() -> bytes:
+            return json_bytes({"StatusCode": handle.exit_code, "Error": None})
+
+        return replace(answer, pieces=_pieces_until(handle.stopped, answer.pieces, result))
 
     @route("GET", "/containers/{id}/logs", "/containers/{id}/stats")
     async def follow_container(self, request: Request, term: str) -> Answer:
         """Pass on logs or statistics. Following them ends when the handle is stopped."""
         handle, host, request = await self._locate(request, term)
+        await self._changer.before_look(request, [handle])
         if handle and handle.status != "running":
             request = with_query(request, follow="0", stream="0")
         is_log = handle is not None and request.path.endswith("/logs")
@@ -273,6 +185,8 @@ class ContainerRoutes:
     async def attach_to_container(self, request: Request, term: str) -> Answer:
         """Attach to a container, until it ends or its handle is stopped."""
         handle, host, request = await self._locate(request, term)
+        if handle:  # Compose attaches before the start, which may replace the container
+            await self._changer.before_use()
         answer = await self._hosts.hijack(host, request)
         if handle is None or not isinstance(answer, HijackResponse):
             return answer
@@ -284,24 +198,22 @@ class ContainerRoutes:
     @route("POST", "/containers/{id}/resize")
     async def pass_to_container(self, request: Request, term: str) -> Answer:
         """Pass a request on to a container's host."""
-        _, host, request = await self._locate(request, term)
+        handle, host, request = await self._locate(request, term)
+        if handle:
+            await self._changer.before_use()
         return await self._hosts.send(host, request)
-
-    @route("POST", "/containers/prune")
-    async def prune_containers(self, _request: Request) -> Answer:
-        """Remove nothing now: the tests' containers end with their run, and a stopped service is a fault."""
-        return json_response({"ContainersDeleted": None, "SpaceReclaimed": 0})
 
     @route("POST", "/containers/{id}/exec")
     async def create_exec(self, request: Request, term: str) -> Answer:
         """Create an exec. It belongs to the tests, unless it is detached and so may be a server."""
-        self._require_right_project()
+        await self._state.require_right_project()
         state, body = self._state, request.json_body()
         handle, host, request = await self._locate(request, term)
         if handle and handle.status != "running":
             raise Conflict(f"container {handle.id} is not running")
         if max(len(state.run.execs), len(state.run.service_execs.all)) >= EXECS_MAX:
             raise state.refusal("create another exec", f"one run of the tests can have {EXECS_MAX}")
+        await self._changer.before_use()
         command = None
         if handle and not body.get("Detach") and any(map(body.get, _STREAMS)):
             command = state.run.service_execs.begin(handle.service)
@@ -310,7 +222,7 @@ class ContainerRoutes:
             body["Env"] = environment_of_tests(
                 state, body.get("Env") or (), inherited or (), handle.container
             )
-            state.services_with_tests.add(handle.service)
+            state.containers_with_tests.add(handle.container)
         answer = await self._hosts.send(host, with_body(request, body))
         if created := json_of(answer):
             state.run.execs[created["Id"]] = host
@@ -330,10 +242,6 @@ class ContainerRoutes:
         if shown and not shown["Running"] and shown["ExitCode"] is not None:
             await self._state.run.service_execs.end(identity)
         return answer
-
-
-def _is_of_shoal(name: str, labels: Mapping[str, str] | None) -> bool:
-    return name == f"/{CLIENT}" or (labels or {}).get(PROJECT_LABEL) == NAME
 
 
 def _matches(entry: Mapping[str, Any], wanted: filters.Filters) -> bool:
@@ -359,13 +267,13 @@ async def _until(stopped: asyncio.Event, work: Awaitable[Value]) -> Value | None
 
 
 async def _pieces_until(
-    stopped: asyncio.Event, pieces: AsyncGenerator[bytes, None], last: bytes = b""
+    stopped: asyncio.Event, pieces: AsyncGenerator[bytes, None], last: Callable[[], bytes] | None = None
 ) -> AsyncGenerator[bytes, None]:
     """Yield the pieces of a stream. If a handle is stopped before its end, finish with ``last``."""
     while piece := await _until(stopped, anext(pieces, b"")):
         yield piece
     if piece is None and last:
-        yield last
+        yield last()
 
 
 async def _preceded_by(first: bytes, pieces: AsyncGenerator[bytes, None]) -> AsyncGenerator[bytes, None]:

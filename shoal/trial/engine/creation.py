@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from shoal.node.api.http import Answer, Request
-from shoal.node.errors import Forbidden, Unavailable
+from shoal.node.errors import Forbidden
 from shoal.node.model.ids import OUTSIDE_VALUE, OUTSIDE_VARIABLE
 from shoal.node.model.mount import SOCKET
 from shoal.scenario.compose.binds import is_path_of_machine, path_in_copies
@@ -26,7 +26,6 @@ OWN_MAX = 1000
 """The most containers that one run of the tests can create."""
 _NAMESPACE_KEYS = ("NetworkMode", "PidMode", "IpcMode")
 _ON_EVERY_HOST = ("", "default", "bridge", "none")
-RESTARTING = "Shoal starts the project again, as your tests need it"
 
 
 def environment_of_tests(
@@ -63,7 +62,7 @@ class ContainerCreator:
             *self._translate_networks(body),
         ]
         image = body.get("Image", "")
-        host = self._choose_host(places, service, await self._images.holders_of(image))
+        host = await self._choose_host(places, service, await self._images.holders_of(image))
         await self._images.bring_to(host, image)
         shown = await state.hosts.get(host, f"/images/{image}/json") or {}
         inherited = (shown.get("Config") or {}).get("Env") or ()
@@ -77,7 +76,7 @@ class ContainerCreator:
             state.run.containers[created["Id"]] = host
         return answer
 
-    def _choose_host(self, places: Sequence[set[str]], service: str, holders: Mapping[str, str]) -> str:
+    async def _choose_host(self, places: Sequence[set[str]], service: str, holders: Mapping[str, str]) -> str:
         """Return a host that is in all ``places``. If there is none, ask for a project on one host."""
         state = self._state
         possible = set(state.hosts.sockets).intersection(*places)
@@ -94,7 +93,7 @@ class ContainerCreator:
             declarations.ask_for(replace(declarations.latest, reason=reason, needs_one_host=True))
         except Unsupported as error:
             raise state.refusal("create a container", str(error)) from None
-        raise Unavailable(RESTARTING)
+        raise await state.error_after_restart()
 
     def _use_private_copies(self, options: dict[str, Any], service: str) -> None:
         """Mount what the service itself mounts in place of the user's data, which must stay untouched."""

@@ -7,7 +7,6 @@ environment of its process, `docker compose config` prints the project that the 
 from __future__ import annotations
 
 import asyncio
-import itertools
 import json
 import os
 from collections.abc import Mapping
@@ -25,6 +24,7 @@ from shoal.scenario.compose.names import PROJECT_LABEL, SERVICE_LABEL, Model
 from shoal.scenario.compose.placed import without_keys
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.testbed import Unsupported
+from shoal.trial.engine.clients import read_client
 from shoal.trial.stage.plugins.link import without_plugins
 
 FILES_LABEL, ENV_FILES_LABEL = f"{PROJECT_LABEL}.config_files", f"{PROJECT_LABEL}.environment_file"
@@ -101,7 +101,7 @@ class Declarations:
         Return whether it is a service of the project. ``replica`` is its number, or 0 for `compose run`.
         """
         name = labels[SERVICE_LABEL]
-        if name not in self.latest.own_services and name == _exit_code_source(client):
+        if name not in self.latest.own_services and name == read_client(client).exit_code_source:
             self.leave_to_tests(name)
         key = name, labels.get(HASH_LABEL, ""), labels.get(FILES_LABEL, ""), str(replica)
         if key not in self._known:
@@ -144,16 +144,6 @@ class Declarations:
         if not all(file.is_absolute() and file.is_file() for file in files):
             raise Unsupported("Compose has read it from no file that Shoal can read again: save it in a file")
         return self.named_files if set(files) < set(self.named_files) else files
-
-
-def _exit_code_source(client: int) -> str:
-    """Return the service that a Compose process names after --exit-code-from, which no request reveals."""
-    try:
-        words = os.fsdecode(Path(f"/proc/{client}/cmdline").read_bytes()).replace("=", "\0").split("\0")
-    except OSError:
-        return ""  # _read_declared reports that
-    pairs = itertools.pairwise(words)
-    return next((value for option, value in pairs if option == "--exit-code-from"), "")
 
 
 def _read_declared(files: tuple[Path, ...], labels: Mapping[str, str], client: int) -> Model:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from shoal.node.errors import Conflict
-from shoal.scenario.compose.names import PROJECT_LABEL, SERVICE_LABEL, container_name
+from shoal.scenario.compose.names import CLIENT, NAME, PROJECT_LABEL, SERVICE_LABEL, container_name
 from shoal.scenario.compose.project import DeployableComposeProject
 
 NUMBER_LABEL, ONE_OFF_LABEL = "com.docker.compose.container-number", "com.docker.compose.oneoff"
@@ -20,6 +20,11 @@ HANDLES_MAX = 1000
 def new_id() -> str:
     """Return a random container id."""
     return secrets.token_hex(32)
+
+
+def is_of_shoal(name: str, labels: Mapping[str, str] | None) -> bool:
+    """Return whether Shoal has started a container, so that the tests see it only through a handle."""
+    return name == f"/{CLIENT}" or (labels or {}).get(PROJECT_LABEL) == NAME
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -35,6 +40,7 @@ class Handle:
     """Those with which the tests have created it; None if they have found it running."""
     status: Literal["created", "running", "exited"] = "running"
     """While it is running, the tests see the state of the container, but not what a fault has done to it."""
+    exit_code: int = 0
     id: str = field(default_factory=new_id)
     stopped: asyncio.Event = field(default_factory=asyncio.Event)
 
@@ -49,7 +55,8 @@ class Handle:
         entry = {**real, "Id": self.id, "Names": [f"/{self.name}"]}
         entry["Labels"] = self.labels_in(project, real["Labels"])
         if self.status != "running":
-            entry |= {"State": self.status, "Status": "Created" if self.status == "created" else "Exited (0)"}
+            status = "Created" if self.status == "created" else f"Exited ({self.exit_code})"
+            entry |= {"State": self.status, "Status": status, "Ports": []}
         return entry
 
     def as_inspected(self, project: str, real: Mapping[str, Any]) -> dict[str, Any]:
@@ -57,8 +64,8 @@ class Handle:
         config = {**real["Config"], "Labels": self.labels_in(project, real["Config"]["Labels"])}
         shown = {**real, "Id": self.id, "Name": f"/{self.name}", "Config": config}
         if self.status != "running":
-            ended = {"Status": self.status, "Running": False, "Restarting": False, "Pid": 0, "ExitCode": 0}
-            shown["State"] = {**real["State"], **ended}
+            ended = {"Status": self.status, "Running": False, "Restarting": False, "Pid": 0}
+            shown["State"] = {**real["State"], **ended, "ExitCode": self.exit_code}
         return shown
 
 
@@ -71,6 +78,8 @@ class Handles:
             for service in project.services_in_dependency_order
             for number, (name, container) in enumerate(project.containers_of(service).items(), start=1)
         }
+        self.hosts = dict(self._replicas.values())
+        """The host of each container, in the order of their dependencies."""
         self.all: list[Handle] = []
         self.project_names: dict[str, None] = {project.model["name"]: None}
         """The names by which the tests have called the project."""
@@ -88,6 +97,10 @@ class Handles:
     def running_for(self, container: str) -> list[Handle]:
         """Return the running handles that lead to a container."""
         return [handle for handle in self.all if (handle.container, handle.status) == (container, "running")]
+
+    def has_successor(self, handle: Handle) -> bool:
+        """Return whether Compose has created another handle for the same container, to replace this one."""
+        return any(other.container == handle.container and other is not handle for other in self.all)
 
     def find(self, term: str) -> Handle | None:
         """Find a handle by its name, or by the start of its id."""

@@ -8,6 +8,8 @@ from collections.abc import AsyncGenerator
 from dataclasses import replace
 from urllib.parse import urlencode
 
+from shoal.cluster.testbed.images.stand_ins import stand_in_for
+from shoal.cluster.testbed.images.wanted import WantedImage
 from shoal.node.api.http import (
     JSON_TYPE,
     Answer,
@@ -18,6 +20,7 @@ from shoal.node.api.http import (
 )
 from shoal.node.api.router import route
 from shoal.node.errors import Failed, NotFound
+from shoal.node.model.gaps import Gap
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
 from shoal.scenario.compose.names import image_of
@@ -42,12 +45,15 @@ class ImageRoutes:
     async def holders_of(self, name: str) -> dict[str, str]:
         """Return the id of an image on each host that has it. The user's own images count, too."""
         holders = await self._find(name)
-        if not holders and name not in self._asked_for and len(self._asked_for) < REMEMBERED_MAX:
+        is_missing = not holders or any(_is_imitation(name, identity) for identity in holders.values())
+        if is_missing and name not in self._asked_for and len(self._asked_for) < REMEMBERED_MAX:
             self._asked_for.add(name)
             try:
-                await asyncio.to_thread(self._state.settings.take_image, name, self._state.home)
+                gaps = await asyncio.to_thread(self._state.settings.take_image, name, self._state.home)
             except Unsupported as error:
                 raise Failed(str(error)) from None
+            for gap in gaps:
+                self._state.settings.record_gap(gap)
             holders = await self._find(name)
         return holders
 
@@ -141,8 +147,11 @@ class ImageRoutes:
                 return _progress({"stream": f"{identity}\n"})
             return _progress({"aux": {"ID": identity}}, {"stream": f"Successfully built {identity[7:19]}\n"})
         if service:
-            self._state.note(
+            what = (
                 f"your tests build {service} with other arguments than its Compose file, which Shoal follows"
+            )
+            self._state.settings.record_gap(
+                Gap("dropped", what, "write them into that file, under build.args")
             )
         host = self._state.settings.project.node_of(service) if service else self._state.home
         await self._bring_built_images(host)
@@ -199,6 +208,13 @@ class ImageRoutes:
             if value != written.get(name) and not name.lower().endswith("_proxy")
         ]
         return not differing and request.query_value("target") == build.get("target", "")
+
+
+def _is_imitation(name: str, identity: str) -> bool:
+    """Return whether the image with an id is a built-in one under a name that does not ask for it."""
+    if identity not in catalogue.built_in_image_records() or name.removeprefix("sha256:") in identity:
+        return False
+    return stand_in_for(WantedImage(name)) is not None
 
 
 def _json_query(request: Request, name: str) -> dict[str, str]:

@@ -10,7 +10,7 @@ from typing import Any, Literal, TypeAlias
 from shoal.node.api import filters
 from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.api.router import route
-from shoal.node.errors import NotFound
+from shoal.node.errors import Conflict, NotFound
 from shoal.scenario.compose.names import NAME, PROJECT_LABEL, run_name
 from shoal.trial.engine.hosts import json_of, with_body, with_query
 from shoal.trial.engine.state import EngineState
@@ -20,6 +20,8 @@ KEY_LABELS: dict[Kind, str] = {
     "networks": "com.docker.compose.network",
     "volumes": "com.docker.compose.volume",
 }
+NAMED_VOLUMES_SPARED = 1, 42
+"""Since this version of the API, a prune removes named volumes only with the filter `all`."""
 
 
 def names_of(state: EngineState, kind: Kind, key: str) -> list[str]:
@@ -143,14 +145,35 @@ class ResourceRoutes:
 
     @route("DELETE", "/networks/{name}", "/volumes/{name}")
     async def remove(self, request: Request, term: str) -> Answer:
-        """Remove a network or volume of the tests. Those of the project stay."""
+        """Remove a network or volume of the tests, or empty a volume of the project. Its networks stay."""
         kind = _kind_of(request)
         host, real = await self._find(kind, term)
-        if key_of(self._state, kind, real["Name"]):
-            if kind == "volumes":
-                self._state.note("your tests remove volumes, which Shoal empties only between their runs")
-            return Response(204)
-        return await self._hosts.send(host, request)
+        if not (key := key_of(self._state, kind, real["Name"])):
+            return await self._hosts.send(host, request)
+        if kind == "volumes" and not self._empty_if_unused(key):
+            raise Conflict(f"remove {term}: volume is in use")
+        return Response(204)
+
+    @route("POST", "/volumes/prune")
+    async def prune_volumes(self, request: Request) -> Answer:
+        """Empty the unused volumes of the project, if the request includes named volumes."""
+        wanted = filters.parse(request.query_value("filters"))
+        deleted = []
+        if request.version < NAMED_VOLUMES_SPARED or {"true", "1"} & set(wanted.get("all", ())):
+            for shown in await self._list(with_query(request, filters=""), "volumes"):
+                key = key_of(self._state, "volumes", shown["Name"])
+                if key and filters.matches_labels(wanted, shown["Labels"]) and self._empty_if_unused(key):
+                    deleted.append(shown["Name"])
+        return json_response({"VolumesDeleted": deleted, "SpaceReclaimed": 0})
+
+    def _empty_if_unused(self, key: str) -> bool:
+        run, project = self._state.run, self._state.settings.project
+        if any(handle.service in project.services_mounting_volume(key) for handle in run.handles.all):
+            return False
+        # The files of a volume with a device outlast it on Docker, too.
+        if not (project.model["volumes"][key] or {}).get("driver_opts", {}).get("device"):
+            run.changes.removed_volumes.add(run_name(key))
+        return True
 
     @route("POST", "/networks/{name}/connect", "/networks/{name}/disconnect")
     async def connect(self, request: Request, term: str) -> Answer:

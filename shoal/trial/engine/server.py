@@ -15,17 +15,22 @@ from shoal.node.api.http import Answer, HijackResponse, Request, json_response
 from shoal.node.api.router import Router, collect_declared_routes, route
 from shoal.node.edge.http.engine_server import HttpServer
 from shoal.node.errors import NodeError, Unavailable
+from shoal.node.model.ids import OUTSIDE_SETTING
+from shoal.trial.engine.changes import GATE_FILE, ProjectChanger
 from shoal.trial.engine.containers import ContainerRoutes
 from shoal.trial.engine.creation import ContainerCreator
 from shoal.trial.engine.events import EventRoutes
 from shoal.trial.engine.handles import Handles
 from shoal.trial.engine.hosts import Hosts, new_request
 from shoal.trial.engine.images import ImageRoutes
+from shoal.trial.engine.lifecycle import LifecycleRoutes
 from shoal.trial.engine.resources import ResourceRoutes
 from shoal.trial.engine.state import EngineSettings, EngineState, TestRun
 
 _PROBES = ("/_ping", "/version", "/info")
 """Test runners and shells ask for these without using Docker."""
+_OF_BUILDKIT = ("session", "grpc")
+"""Clients try these, and then build without BuildKit."""
 
 
 class ProjectEngine:
@@ -34,8 +39,10 @@ class ProjectEngine:
     def __init__(self, hosts: Hosts, settings: EngineSettings, socket: Path) -> None:
         self.state = state = EngineState(hosts, settings)
         images, events = ImageRoutes(state), EventRoutes(state)
-        containers = ContainerRoutes(state, ContainerCreator(state, images, str(socket)), events)
-        subjects = self, containers, images, events, ResourceRoutes(state)
+        self.changer = changer = ProjectChanger(state, socket.with_name(GATE_FILE))
+        containers = ContainerRoutes(state, ContainerCreator(state, images, str(socket)), events, changer)
+        lifecycle = LifecycleRoutes(state, events, changer)
+        subjects = self, containers, lifecycle, images, events, ResourceRoutes(state)
         self._router = Router(found for subject in subjects for found in collect_declared_routes(subject))
 
     def streams_request_body(self, request: Request) -> bool:
@@ -52,7 +59,9 @@ class ProjectEngine:
             self.state.is_used |= request.path not in _PROBES
             if (found := self._router.find_route(request)) is None:
                 reason = "its engine offers only containers, images, networks and volumes, without BuildKit"
-                raise self.state.refusal(f"serve {request.method} /{request.path.split('/')[1]}", reason)
+                subject = request.path.split("/")[1]
+                is_probe = request.method in ("GET", "HEAD") or subject in _OF_BUILDKIT
+                raise self.state.refusal(f"serve {request.method} /{subject}", reason, is_harmless=is_probe)
             answer = await found[0].handler(request, *found[1])
         except NodeError as error:
             answer = error_response(error)
@@ -67,7 +76,7 @@ class ProjectEngine:
         """Pass on a request that changes nothing."""
         return await self.state.hosts.send(self.state.home, request)
 
-    @route("POST", "/networks/prune", "/volumes/prune", "/images/prune", "/build/prune")
+    @route("POST", "/networks/prune", "/images/prune", "/build/prune")
     async def prune(self, _request: Request) -> Answer:
         """Remove nothing: the next run of the tests needs all of it, and it ends with the cluster."""
         return json_response({"SpaceReclaimed": 0})
@@ -81,11 +90,28 @@ class ProjectEngine:
         """End the containers and execs of a run of the tests, and show the next run a running project."""
         state = self.state
         await self._signal_execs(signal.SIGKILL)
+        await self._end_orphans_of_execs()
         await self._send_to_own_containers("DELETE", "", force="1", v="1")
         for network in state.run.networks:
             with suppress(Unavailable):
                 await state.hosts.send(state.home, new_request("DELETE", f"/networks/{network}"))
-        state.run = TestRun(Handles(state.settings.project))
+        async with self.changer.at_rest():
+            state.run.is_over.set()
+            state.run = TestRun(Handles(state.settings.project))
+
+    async def _end_orphans_of_execs(self) -> None:
+        """End what execs have left running in the containers whose last stop Shoal leaves out."""
+        run, hosts = self.state.run, self.state.hosts
+        if not (run.changes.waiting_stops and run.execs):
+            return
+        execs = [await hosts.get(host, f"/exec/{identity}/json") for identity, host in run.execs.items()]
+        detached = {shown["Pid"] for shown in execs if shown and shown["Running"]} - {0}
+        for container in run.changes.waiting_stops:
+            if top := await hosts.get(run.handles.hosts[container], f"/containers/{container}/top"):
+                for process in (int(row[top["Titles"].index("PID")]) for row in top["Processes"]):
+                    with suppress(OSError):  # it has just ended
+                        if os.getsid(process) in detached or _is_of_tests(process):
+                            os.kill(process, signal.SIGKILL)
 
     async def _signal_execs(self, number: int) -> None:
         run = self.state.run
@@ -103,6 +129,10 @@ class ProjectEngine:
                 )
 
         await asyncio.gather(*(send(*placed) for placed in self.state.run.containers.items()))
+
+
+def _is_of_tests(process: int) -> bool:
+    return OUTSIDE_SETTING.encode() in Path(f"/proc/{process}/environ").read_bytes().split(b"\0")
 
 
 @asynccontextmanager

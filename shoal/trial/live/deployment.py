@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import errno
-import socket
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
@@ -23,40 +21,20 @@ from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.play.run import Run
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
-from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.engine.declaration import Declarations
 from shoal.trial.engine.state import EngineSettings
+from shoal.trial.live.images import supply_image
 from shoal.trial.live.running_services import RunningServices
+from shoal.trial.live.stops_of_tests import StopsOfTests
 from shoal.trial.live.tests_engine import (
     LiveTestsEngine,
     engine_for_tests,
-    take_local_image,
 )
 from shoal.trial.options import TryCommandOptions
-from shoal.trial.plan.layout import published_ports, services_by_container
+from shoal.trial.plan.layout import services_by_container
 from shoal.trial.result import TESTS
 from shoal.trial.stage.plugins.link import PluginLink, temporary_plugin_link
 from shoal.trial.stage.stage import REAL_FOLDERS, Stage, TestsPlace
-
-
-def require_published_ports_free(project: DeployableComposeProject, warn: Callable[[str], None]) -> None:
-    """Raise Unsupported if another program on this machine uses a port that the Compose project publishes.
-
-    The user's tests would otherwise connect to that program.
-    """
-    for port in published_ports(project):
-        with socket.socket() as probe:
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            try:
-                probe.bind(("127.0.0.1", port.outside))
-            except OSError as error:
-                what = f"{port.service} publishes port {port.outside}"
-                if error.errno == errno.EADDRINUSE:
-                    raise Unsupported(
-                        f"{what}, but another program of this machine has it: stop that one, "
-                        "for example with docker compose down"
-                    ) from None
-                warn(f"{what}, which needs root on this machine: if the tests use it, publish one above 1023")
 
 
 @dataclass(kw_only=True)
@@ -68,7 +46,6 @@ class Deployment:
     project: DeployableComposeProject
     options: TryCommandOptions
     output: ComposeProgressLogger
-    missing_originals: set[str]
     add_notes: Callable[..., None]
     is_first_copy: bool
     tests_place: TestsPlace = REAL_FOLDERS
@@ -96,7 +73,6 @@ class Deployment:
         calls = CallLog(services_by_container(self.project), TESTS)
         is_new = not self._has_started
         async with LiveTestbed(self.cluster, observes=False, is_new=is_new, times_output=False) as testbed:
-            testbed.crash_logs.accept_stand_ins(self.missing_originals)
             testbed.is_disposable = True
             run, follower = Run(scenario, testbed), CallFollower(testbed, calls)
             run.executor.allow_local_commands()  # by the command line of `try`, or by `play --allow-local`
@@ -124,7 +100,11 @@ class Deployment:
         if self.declarations is None:
             yield
             return
+        stops = StopsOfTests(stage, services, self.options.settle_s)
         settings = EngineSettings(
+            record_gap=stage.run.testbed.gaps().record,
+            is_held_down=stops.is_held_down,
+            have_tests_called=stops.have_tests_called,
             project=self.project,
             deployed=services.runner.project,
             declarations=self.declarations,
@@ -132,12 +112,11 @@ class Deployment:
             variables_for=plugins.container_variables,
             mounts=plugins.container_mounts,
             view_copies=self.view_copies,
-            take_image=partial(
-                take_local_image, self.cluster, self.add_notes, local_images=self.local_images
-            ),
+            take_image=partial(supply_image, self.cluster, self.add_notes, local_images=self.local_images),
         )
         async with engine_for_tests(self.cluster, settings) as engine:
             engine.check_start, stage.engine, self.engine = services.check_postponed, engine, engine
+            engine.review = stops.review
             stage.run.executor.exec_variables.update(engine.variables)
             yield
 

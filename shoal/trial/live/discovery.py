@@ -20,7 +20,9 @@ from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.engine.declaration import Declarations, Definition, ProjectRedefined
 from shoal.trial.engine.state import EngineSettings
-from shoal.trial.live.tests_engine import engine_for_tests, take_local_image
+from shoal.trial.live.images import supply_image
+from shoal.trial.live.own_servers import why_unguarded
+from shoal.trial.live.tests_engine import engine_for_tests
 from shoal.trial.options import TryCommandOptions
 from shoal.trial.stage.fault_free import RUN_S_MAX
 
@@ -60,6 +62,12 @@ def discover_project(
 
     Return None if they start none. Raises ClusterError and KeyboardInterrupt.
     """
+    if reason := why_unguarded():
+        say(
+            "Shoal does not run your command to learn the project, because it cannot keep the command from "
+            f"your own servers ({reason}): name the Compose files before --, and export their variables"
+        )
+        return None
     say("Running your command, to see whether it starts a Compose project by itself")
     scenario, empty = Scenario(title=NAME, nodes=1, settings=dict(settings)), {"name": NAME, "services": {}}
     project = DeployableComposeProject.from_compose_model(empty, scenario)
@@ -69,7 +77,7 @@ def discover_project(
             deployed=project,
             declarations=Declarations(Definition(empty, ())),
             add_notes=say,
-            take_image=partial(take_local_image, cluster, lambda *_: None, local_images=local_images),
+            take_image=partial(supply_image, cluster, lambda *_: None, local_images=local_images),
         )
         run_until_interrupt(_run_tests(cluster, engine_settings, options))
     found = engine_settings.declarations.latest
@@ -78,7 +86,9 @@ def discover_project(
 
 async def _run_tests(cluster: str, settings: EngineSettings, options: TryCommandOptions) -> None:
     async with engine_for_tests(cluster, settings) as engine:
-        tests = run_local_command(options.command, options.folder, RUN_S_MAX, variables=engine.variables)
+        tests = run_local_command(
+            (*engine.prefix, *options.command), options.folder, RUN_S_MAX, variables=engine.variables
+        )
         running = asyncio.ensure_future(engine.serve_run(tests))
         try:
             await asyncio.wait([running], timeout=FIRST_CALL_S * timeouts.timeout_scale_factor())

@@ -40,9 +40,10 @@ from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.engine.declaration import Declarations, Definition, ProjectRedefined
-from shoal.trial.live.deployment import Deployment, require_published_ports_free
+from shoal.trial.live.deployment import Deployment
 from shoal.trial.live.discovery import discover_project
-from shoal.trial.live.images import ImagesOfFirstCopy
+from shoal.trial.live.images import ImagesOfFirstCopy, unchosen_stand_ins
+from shoal.trial.live.own_servers import require_published_ports_free
 from shoal.trial.live.preparation import describe_definition, place_definition
 from shoal.trial.live.sharing import (
     shared_by_containers_of_tests,
@@ -147,6 +148,8 @@ class _Starts:
                 used, hosts_of_cluster(cluster), self.output.log, local_images=self.local_images
             )
             images.prepare()
+            if gap := next(unchosen_stand_ins(images, cluster), None):
+                raise Unsupported(str(gap))
             self._add_notes(*images.notes)
             first = Deployment(
                 cluster=cluster,
@@ -154,7 +157,6 @@ class _Starts:
                 project=project,
                 options=options,
                 output=self.output,
-                missing_originals=images.missing_originals,
                 add_notes=self._add_notes,
                 is_first_copy=True,
                 declarations=Declarations(definition, self.named_files) if options.has_local_tests else None,

@@ -18,9 +18,9 @@ from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.findings import TryFinding
 from shoal.trial.labels import for_display
-from shoal.trial.live.deployment import require_published_ports_free
 from shoal.trial.live.discovery import find_project
 from shoal.trial.live.hosting import run_experiments_on_live_cluster
+from shoal.trial.live.own_servers import require_published_ports_free
 from shoal.trial.result import TESTS, ExperimentResultRow
 from shoal.trial.runner import ExperimentRunner
 from shoal.trial.saved import options_of_scenario, outcome_of_replay

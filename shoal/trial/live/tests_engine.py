@@ -6,19 +6,21 @@ import asyncio
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TypeVar
 
 from shoal.cluster.record import ClusterError, cluster_directory_path, require_running_cluster
-from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
-from shoal.cluster.testbed.images.wanted import WantedImage
-from shoal.trial.engine.commands import write_commands
+from shoal.node.model.gaps import Gap
+from shoal.trial.engine.changes import GATE_FILE
+from shoal.trial.engine.commands import REFUSALS_FILE, write_commands
 from shoal.trial.engine.declaration import ProjectRedefined
 from shoal.trial.engine.execs import ExecGate, ServiceExec
 from shoal.trial.engine.server import ProjectEngine, serving
-from shoal.trial.engine.state import EngineSettings
-from shoal.trial.evidence.runs import ExecPeriod
+from shoal.trial.engine.state import Changes, EngineSettings
+from shoal.trial.evidence.runs import ExecPeriod, UserTestsResult
+from shoal.trial.live.own_servers import guard_prefix, read_refusals
+from shoal.trial.plan.layout import published_ports
 
 Value = TypeVar("Value")
 
@@ -33,16 +35,23 @@ class LiveTestsEngine:
 
     engine: ProjectEngine
     variables: Mapping[str, str]
+    prefix: tuple[str, ...]
+    refusals: Path
+    """The log in which the guard and the command `docker` name what they have kept the tests from."""
     check_start: Callable[[], Awaitable[None]] = _check_nothing
     """Checks the services whose start may have failed only because it is the tests' job."""
+    review: Callable[[UserTestsResult, Changes], Awaitable[None]] | None = None
+    """Deals with the stops of a run of the tests."""
     _latest_execs: Sequence[ServiceExec] = ()
+    _latest_changes: Changes = field(default_factory=Changes)
 
     @property
-    def services_with_tests(self) -> set[str]:
-        return self.engine.state.services_with_tests
+    def containers_with_tests(self) -> set[str]:
+        return self.engine.state.containers_with_tests
 
     async def serve_run(self, run: Awaitable[Value]) -> Value:
         declarations = self.engine.state.settings.declarations
+        self._latest_changes = self.engine.state.run.changes = Changes()
         running = asyncio.ensure_future(run)
         redefining = asyncio.ensure_future(declarations.wait_for_other_project())
         try:
@@ -53,11 +62,23 @@ class LiveTestsEngine:
             await asyncio.wait([running, redefining])
         self._latest_execs = self.engine.state.run.service_execs.all
         await self.engine.end_run()
+        self._report_refusals()
         if declarations.wanted:
             raise ProjectRedefined(declarations.wanted)
         check_start, self.check_start = self.check_start, _check_nothing
         await check_start()
         return running.result()
+
+    def _report_refusals(self) -> None:
+        state = self.engine.state
+        for refusal in read_refusals(self.refusals):
+            state.note(str(refusal))
+            if isinstance(refusal, Gap):
+                state.settings.record_gap(refusal)
+
+    async def finish_run(self, run: UserTestsResult) -> None:
+        if self.review:
+            await self.review(run, self._latest_changes)
 
     def execs_of_latest_run(self, origin: float) -> list[ExecPeriod]:
         return [ExecPeriod(one.service, one.began - origin, one.ended - origin) for one in self._latest_execs]
@@ -89,27 +110,19 @@ def engine_folder_of(cluster_directory: Path) -> Path:
 @asynccontextmanager
 async def engine_for_tests(cluster: str, settings: EngineSettings) -> AsyncIterator[LiveTestsEngine]:
     """Serve the Engine API beside the sockets of a cluster's hosts. Raises ClusterError."""
-    sockets = {
-        entry.config.name: entry.config.socket_path for entry in require_running_cluster(cluster).nodes
-    }
+    record = require_running_cluster(cluster)
+    sockets = {entry.config.name: entry.config.socket_path for entry in record.nodes}
+    ports = sorted({port.outside for port in published_ports(settings.project)})
     async with AsyncExitStack() as opened:
         try:
             socket = engine_folder_of(cluster_directory_path(cluster)) / "docker.sock"
             socket.parent.mkdir(0o700, exist_ok=True)
             variables = write_commands(socket.with_name("commands"), socket)
+            refusals = socket.with_name(REFUSALS_FILE)
+            prefix = await asyncio.to_thread(
+                guard_prefix, record, refusals, socket.with_name(GATE_FILE), ports
+            )
             engine = await opened.enter_async_context(serving(socket, sockets, settings))
         except OSError as error:
             raise ClusterError(f"the Docker socket for your tests cannot be opened: {error}") from None
-        yield LiveTestsEngine(engine, variables)
-
-
-def take_local_image(
-    cluster: str, add_notes: Callable[..., None], name: str, host: str, *, local_images: bool
-) -> None:
-    """Copy an image from the user's own engine to a host, if that engine has it. Raises Unsupported."""
-    # The image of a step is taken if it is there, but not pulled.
-    wanted = WantedImage(name, host, prefers_original=True, pull_policy="never", step=0)
-    supplier = ImageSupplier([wanted], hosts_of_cluster(cluster), lambda _: None, local_images=local_images)
-    supplier.prepare()
-    if supplier.taken_layers:
-        add_notes(*supplier.notes)
+        yield LiveTestsEngine(engine, variables, prefix, refusals)

@@ -70,11 +70,18 @@ class TestsEngine(Protocol):
     """The Docker engine through which tests on this machine reach the project."""
 
     @property
-    def services_with_tests(self) -> set[str]:
-        """The services in whose containers the tests have run a command."""
+    def prefix(self) -> tuple[str, ...]:
+        """The words before the tests' command that keep it from the user's own servers."""
+
+    @property
+    def containers_with_tests(self) -> set[str]:
+        """The containers in which the tests have run a command."""
 
     async def serve_run(self, run: Awaitable[Value]) -> Value:
         """Wait for one run of the tests, and then end the containers and commands that it has left."""
+
+    async def finish_run(self, run: UserTestsResult) -> None:
+        """Start the services that this latest run has left stopped, and note what its stops may hide."""
 
     def execs_of_latest_run(self, origin: float) -> list[ExecPeriod]:
         """Return the tests' commands in services, in seconds since ``origin`` on the event loop's clock."""
@@ -134,6 +141,8 @@ class Stage:
         """The callers that stand for the tests."""
         self.services_with_tests = {options.tester} - {""}
         """The services in whose containers the tests run, so that the tests end and pause with them."""
+        self.restarted_by_tests: set[str] = set()
+        """The containers that only the tests themselves have restarted in their latest run."""
         self._numbers = itertools.count()
         self.junit: JUnitFiles | None = None
         self.plugins: PluginLink | None = None
@@ -151,7 +160,9 @@ class Stage:
 
     @property
     def containers_with_tests(self) -> tuple[str, ...]:
-        """The containers in which the tests run. Of several replicas, `--in` and Compose take the first."""
+        """The containers in which the tests run. Of several replicas, `--in` takes the first."""
+        if self.engine:
+            return tuple(sorted(self.engine.containers_with_tests))
         replicas = map(self.project.containers_of, sorted(self.services_with_tests))
         return tuple(name for names in replicas for name in itertools.islice(names, 1))
 
@@ -225,7 +236,8 @@ class Stage:
 
     async def _prepare_tests(self, tests: model.ExecStep) -> None:
         if self.junit is None:
-            self.run.executor.local_commands.prefix = self._place.prefix
+            guard = self.engine.prefix if self.engine else ()
+            self.run.executor.local_commands.prefix = *guard, *self._place.prefix
             if not tests.local and self._options.tester not in self.project.idle:
                 self.run.executor.exec_variables[OUTSIDE_VARIABLE] = OUTSIDE_VALUE
             self.junit = JUnitFiles(self.run.docker, tests, self._options.test_report)
@@ -252,7 +264,9 @@ class Stage:
         results = await (self.engine.serve_run(running) if self.engine else running)
         ended, self.has_used_data = self.now(), True
         if self.engine:
-            self.services_with_tests |= self.engine.services_with_tests
+            self.services_with_tests |= {
+                self.run.docker.containers[name].service for name in self.containers_with_tests
+            }
         failed = {name: done for name, done in zip(steps, results, strict=True) if done.problem}
         output = "\n".join(done.said.rstrip() for done in failed.values() or results)
         problem = next((done.problem for done in failed.values()), "")
@@ -277,7 +291,10 @@ class Stage:
             execs=self.engine.execs_of_latest_run(self._origin()) if self.engine else (),
             doubt=self.doubt_at(ended, failure) if self.calls.is_complete_since(began) else LOG_IS_CUT,
         )
-        return self.with_calls(result)
+        result = self.with_calls(result)
+        if self.engine:
+            await self.engine.finish_run(result)
+        return result
 
     async def run_with_plugins(
         self, tests: Tests, limit_s: float, without: Collection[str] = (), only: tuple[str, ...] = ()

@@ -53,17 +53,18 @@ def test_each_report_says_it(sh, project, command, request):
 
 
 @pytest.mark.long
-def test_try_takes_the_original_if_a_registry_has_it(sh, project, registry):
-    def run(mirror):
+def test_try_takes_the_original_from_a_registry_or_refuses(sh, project, registry):
+    def run(mirror, command=TRY):
         settings = f"SHOAL_NODE_REGISTRY_MIRROR=http://{mirror} SHOAL_NODE_LAYER_STORE={sh.layers}-of-try"
-        sh(f"{settings} {TRY.format('--json')} >r.json || test $? = 3", project)
-        result = json.loads((project / "r.json").read_text())
-        assert result["stopped"], "tests that call no service end the run before its experiments"
-        return str(result["notes"])
+        return sh(f"{settings} {command.format('--json')} 2>&1; echo exit code $?", project)
 
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
-        assert IMITATION in run(f"127.0.0.1:{closed.getsockname()[1]}")
-    assert IMITATION in run(registry)
+        for mirror in (f"127.0.0.1:{closed.getsockname()[1]}", registry):
+            said = run(mirror)
+            assert "only its built-in imitation of busybox:latest" in said
+            assert said.endswith("exit code 2")
     publish(image([busybox()]), f"{registry}/library/busybox:latest")
-    assert IMITATION not in run(registry)
+    assert "imitation" not in run(registry)
+    said = run(registry, "shoal try --budget 1s {} -- docker run --rm alpine true")
+    assert "only its built-in imitation of alpine:latest" in said

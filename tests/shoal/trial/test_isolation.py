@@ -15,7 +15,7 @@ from shoal.scenario.compose.binds import Bind
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.live import hosting, sharing
-from shoal.trial.live.deployment import require_published_ports_free
+from shoal.trial.live.own_servers import require_published_ports_free
 from shoal.trial.options import TryCommandOptions
 from tests.support.waiting import TIMEOUT_S
 

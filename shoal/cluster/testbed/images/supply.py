@@ -51,8 +51,8 @@ class ImageSupplier:
         self.notes: list[str] = []
         """For the result: which images come from the user's engine, are imitations, or are not built."""
         self.taken_layers: set[str] = set()
-        self.missing_originals: set[str] = set()
-        """The names without a version whose pull has failed, so that they mean built-in images."""
+        self.stand_ins: dict[str, str] = {}
+        """For each name that means an imitation, why the original is missing."""
 
     def prepare(self) -> None:
         """Take the user's images, and pull the others that the set-up needs. Raises Unsupported.
@@ -92,14 +92,15 @@ class ImageSupplier:
         for node, host in self._hosts_of(use).items():
             if host.find_id(name) != imitation.id:
                 continue
-            if may_pull and name not in self.missing_originals:
+            if may_pull and name not in self.stand_ins:
                 self._log(f"Pulling {use.name} on {node}")
                 try:
                     host.pull(name, use.platform)
                     continue
                 except ImageTransferFailed as error:
-                    self.missing_originals.add(name)
+                    self.stand_ins[name] = str(error)
                     self._log(f"Using the built-in {use.name}: {error}")
+            self.stand_ins.setdefault(name, "it has not been pulled")
             self._note(describe_stand_in(use, imitation))
 
     def require(self, use: WantedImage) -> None:

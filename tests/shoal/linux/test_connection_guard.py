@@ -1,0 +1,103 @@
+"""A guarded command reaches its own servers and those that it is given, and no other on this machine."""
+
+import os
+import socket
+import subprocess
+import sys
+import time
+
+import pytest
+
+from shoal.linux.connection_guard import Rules, command_prefix
+
+CONNECT = """
+import socket, sys
+def reaches(family, address):
+    with socket.socket(family) as client:
+        return not client.connect_ex(address)
+"""
+
+
+@pytest.fixture
+def guarded(tmp_path):
+    (log := tmp_path / "log").touch()
+
+    def run(*command, **changes):
+        rules = Rules(str(log), [], [], os.readlink("/proc/self/ns/net"), [], time.time() + 1)._replace(
+            **changes
+        )
+        words = [*command_prefix(rules), *command]
+        return subprocess.run(words, capture_output=True, text=True, check=False, start_new_session=True)
+
+    return run
+
+
+def reaches(guarded, family, address, **changes):
+    done = guarded(sys.executable, "-Sc", f"{CONNECT}print(reaches({int(family)}, {address!r}))", **changes)
+    return {"True\n": True, "False\n": False}[done.stdout]
+
+
+@pytest.mark.parametrize(
+    ("bound", "called"),
+    [
+        ("127.0.0.1", "127.0.0.1"),
+        ("127.0.0.1", "0.0.0.0"),
+        ("127.0.0.1", "::ffff:127.0.0.1"),
+        ("127.0.0.9", "127.0.0.9"),
+        ("::1", "::1"),
+    ],
+)
+def test_a_server_of_the_user_is_refused_unless_it_is_named(guarded, tmp_path, bound, called):
+    families = [socket.AF_INET6 if ":" in address else socket.AF_INET for address in (bound, called)]
+    try:
+        server = socket.create_server((bound, 0), family=families[0])
+    except OSError:
+        pytest.skip("this machine has no IPv6")
+    with server:
+        port = server.getsockname()[1]
+        assert not reaches(guarded, families[1], (called, port))
+        assert (tmp_path / "log").read_text().replace("[::1]", "::1") == f"port {bound}:{port}\n"
+        assert reaches(guarded, families[1], (called, port), ports=[port])
+        assert reaches(guarded, families[1], (called, port), processes=[os.getpid()])
+
+
+@pytest.mark.parametrize(
+    ("name", "is_new", "logged"), [("db", False, "socket"), ("db", True, ""), ("docker.sock", True, "engine")]
+)
+def test_a_unix_socket_is_refused_if_it_is_old_or_an_engine(
+    guarded, tmp_path, monkeypatch, name, is_new, logged
+):
+    monkeypatch.chdir(tmp_path)
+    with socket.create_server(name, family=socket.AF_UNIX):
+        assert reaches(guarded, socket.AF_UNIX, name, **{"since": 0} if is_new else {}) == (not logged)
+    assert (tmp_path / "log").read_text().partition(" ")[0] == logged
+
+
+def test_a_daemon_of_the_command_reaches_the_command_s_servers_after_its_end(guarded, tmp_path):
+    daemon = f"""{CONNECT}
+import os, time
+if not os.fork():
+    os.setsid(); os.closerange(0, 3); time.sleep(0.3)
+    server = socket.create_server(("127.0.0.1", 0))
+    open(sys.argv[1], "w").write(str(reaches(socket.AF_INET, server.getsockname())))
+"""
+    (result := tmp_path / "result").touch()
+    guarded(sys.executable, "-Sc", daemon, str(result))
+    deadline = time.monotonic() + 20
+    while not result.read_text() and time.monotonic() < deadline:
+        time.sleep(0.05)
+    assert result.read_text() == "True"
+
+
+@pytest.mark.parametrize(
+    ("command", "code"),
+    [(("sh", "-c", "exit 7"), 7), (("sh", "-c", "kill -PIPE $$"), 141), (("no-such-program",), 127)],
+)
+def test_the_exit_code_is_that_of_the_command(guarded, command, code):
+    assert guarded(*command).returncode == code
+
+
+def test_the_command_gets_the_environment_as_it_is(guarded, monkeypatch):
+    for name in ("LC_ALL", "LC_CTYPE", "LANG"):
+        monkeypatch.delenv(name, raising=False)
+    assert guarded("env").stdout == subprocess.check_output(["env"], text=True)
