@@ -102,8 +102,12 @@ class ResultWriter:
             return 2
         return report.verdict.exit_code
 
-    def save_scenario(self, scenario: Scenario, file: Path, *, is_compact: bool = False) -> str | None:
-        """Save a scenario without its secrets. Return the file's text, or None if it cannot be written."""
+    def save_scenario(self, scenario: Scenario, file: Path, *, is_compact: bool = False) -> Path | None:
+        """Save a scenario without its secrets, as ``file`` unless a person has written or changed that.
+
+        Return the path of the saved file, or None if it cannot be written.
+        """
+        from shoal.machine.own_files import write_unless_edited
         from shoal.scenario.files.paths import with_relative_folders
         from shoal.scenario.files.secret_references import with_secret_references
         from shoal.scenario.files.write import scenario_to_yaml
@@ -112,8 +116,7 @@ class ResultWriter:
         text = scenario_to_yaml(portable, is_compact=is_compact)
         with self._printing_write_error(file):
             file.parent.mkdir(parents=True, exist_ok=True)
-            file.write_text(text, "utf-8")
-            return text
+            return write_unless_edited(file, text)
         return None
 
     def _write_files(self, report: Report) -> list[str]:

@@ -155,11 +155,12 @@ class SimulationRunner:
             say("\nNo smaller scenario has failed in the same way.")
             return
         shrunk, smaller = found
-        file = engine.file.with_name(f"{engine.file.stem}.smaller.yaml")
+        wanted = engine.file.with_name(f"{engine.file.stem}.smaller.yaml")
         settings = {
             name: value for name, value in self.scenario.settings.items() if name not in engine.options.python
         }
-        if self.writer.save_scenario(replace(shrunk, settings=settings), file) is None:
+        file = self.writer.save_scenario(replace(shrunk, settings=settings), wanted)
+        if file is None:
             return
         self._played = _PlayedFile(file, shrunk, smaller)
         size = f"{len(shrunk.timeline)} of {len(drawn.timeline)} steps"

@@ -25,8 +25,8 @@ from shoal.trial.saved import scenario_of_finding
 FILES_FOLDER = "shoal-try-files"
 """It lies beside the scenarios, which CI jobs publish, because a picture or a video can show a secret."""
 
-WriteScenario = Callable[[Scenario, Path], str | None]
-"""Returns the text of the written file, or None if it cannot be written."""
+WriteScenario = Callable[[Scenario, Path], Path | None]
+"""Returns the path of the written file, or None if it cannot be written."""
 
 
 @dataclass(slots=True)
@@ -78,10 +78,10 @@ class FindingFiles:
         container = next(iter(runner.project.containers_of(tester))) if tester else ""
         title = f"{runner.scenario.title}, {name}"
         scenario = scenario_of_finding(runner.scenario, runner.options, finding, title, container)
-        file = self.folder / f"{_as_file_name(name)}.yaml"
-        text = self.write(scenario, file)
-        if text is None:
+        file = self.write(scenario, self.folder / f"{_as_file_name(name)}.yaml")
+        if file is None:
             return {}
+        text = file.read_text("utf-8")
         referenced = os.environ.keys() & {reference["name"] for reference in REFERENCE.finditer(text)}
         assignments = sorted({*self.assignments, *map(known_secrets.shell_assignment, referenced)})
         is_local = any(map(is_local_exec_step, scenario.timeline)) or local_settings(scenario.settings)
