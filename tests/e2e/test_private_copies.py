@@ -1,7 +1,8 @@
-"""Experiments work on copies of a database's folders, and name the mounts that stay real."""
+"""Services work on copies of her folders: her old files stay as they are, and new files arrive."""
 
 import json
 import os
+import socket
 import sys
 import tempfile
 from pathlib import Path
@@ -68,7 +69,7 @@ def sh(terminal):
 
 
 @pytest.mark.long
-def test_all_services_share_the_copy_of_a_closed_folder_and_other_mounts_stay_real(sh):
+def test_all_services_share_the_copy_of_a_closed_folder_and_new_files_arrive(sh):
     sh.write(
         {
             "db": {**SERVER, "volumes": ["./data:/d", "./new:/new"]},
@@ -84,9 +85,8 @@ def test_all_services_share_the_copy_of_a_closed_folder_and_other_mounts_stay_re
         place={"db": "node-2"},
     )
     for report in (sh.play(), sh("cat junit.xml")):
-        assert "a private copy of ./data is mounted in backup, db" in report
-        assert "backup can write to your real ./out" in report
-    sh("test -e app/out/file; test ! -e app/new; grep test home/_kept/new-*/file")
+        assert f"{sh.folder}/home/_kept/" in report
+    sh("test -e app/out/file; grep test app/new/file; grep test home/_kept/*/*/app/data/rows")
 
 
 @pytest.mark.long
@@ -105,13 +105,14 @@ def test_a_data_folder_is_also_replaced_within_a_mount_around_it(sh, fuse):
 
 
 @pytest.mark.long
-def test_a_built_image_tells_what_it_is_and_a_single_file_is_copied_too(sh):
-    sh(
-        r"cd app; mkdir db; echo mine >dump; "
-        r"printf 'FROM alpine:built-in\nEXPOSE 5672\nVOLUME /d /e' >db/Dockerfile"
-    )
-    service = {"build": "db", "command": IDLE["command"], "volumes": ["./data:/d", "./dump:/e/dump"]}
-    sh.write({"db": service}, [("db", "grep mine /e/dump; echo test | tee /d/rows /e/dump")])
+def test_a_single_file_is_copied_too_also_behind_a_symlink(sh):
+    sh("cd app; echo mine >dump; ln -s dump link")
+    services = {
+        "db": {**IDLE, "volumes": ["./data:/d", "./link:/e/dump"]},
+        "web": {**IDLE, "volumes": [".:/app:ro"]},
+    }
+    steps = [("db", "grep mine /e/dump; echo test | tee /d/rows /e/dump"), ("web", "grep test /app/dump")]
+    sh.write(services, steps)
     sh.play()
     assert sh("cat app/dump") == "mine"
 
@@ -193,40 +194,76 @@ def test_a_closed_folder_is_packed_for_the_guest_with_its_owner(sh):
 
 
 @pytest.mark.long
-def test_only_the_data_of_a_database_is_deleted(sh):
-    sh("cd app; mkdir redis store results; echo old | tee results/old store/old; truncate -s 2G redis/queue")
-    script = {"image": "redis:built-in", "command": ["sh", "/run.sh"]}
-    sh("cd app; echo 'redis-server --dir /store' >server; echo 'sleep 600' >tests")
-    sh.write(
-        {
-            "db": {"image": "redis:built-in", "volumes": ["./redis:/data", "./backups:/backups"]},
-            "other": {**script, "volumes": ["./server:/run.sh:ro", "./store:/store"]},
-            "tests": {**script, "volumes": ["./tests:/run.sh:ro", "./results:/results"]},
-        },
-        [
-            ("db", "redis-cli save; cp dump.rdb /backups; test $(du -k queue | cut -f1) -lt 100"),
-            ("other", "until redis-cli save; do sleep 0.1; done"),
-            ("tests", "echo new >/results/junit.xml; chown -R 7 /results"),
-        ],
-        place={"tests": "node-2"},
-    )
-    result = json.loads(sh("cd app; shoal play s.yaml --name default --json 2>/dev/null"))
-    files = "backups/dump.rdb redis/queue results/junit.xml results/old store/old"
-    assert sh("cd app; echo backups/* redis/* results/* store/*") == files
-    (kept,) = sh.folder.glob("home/_kept/*")
-    assert os.listdir(kept) == ["dump.rdb"]
-    assert f"lie in {kept} " in json.dumps(result)
+def test_a_backup_into_the_closed_folder_of_a_server_stays_with_the_whole_copy(sh):
+    services = {"db": {**SERVER, "volumes": ["./data:/d"]}}
+    sh.write(services, [("db", "cp /d/rows /d/backup; chown 999 /d/backup")])
+    sh.play()
+    assert sh("cd home/_kept/*/*/data; ls; cat backup").split() == ["backup", "rows", "wal", "mine"]
 
 
 @pytest.mark.long
-def test_a_backup_into_a_data_folder_survives_whoever_owns_it(sh):
-    services = {
-        "db": {**SERVER, "volumes": ["./data:/var/lib/mysql"]},
-        "backup": {**IDLE, "volumes": ["./data:/d"]},
-    }
-    sh.write(services, [("backup", "cp /d/rows /d/backup"), ("db", "chown 999 /var/lib/mysql/backup")])
-    sh.play()
-    assert sh("ls home/_kept/*; cat home/_kept/*/backup").split() == ["backup", "mine"]
+def test_an_external_volume_keeps_its_files(sh):
+    in_volume = "docker run --rm -v {}:/v alpine:built-in sh -c '{}'".format
+    sh(in_volume("hers", "echo mine >/v/rows"))
+    services = {"db": {**IDLE, "volumes": ["hers:/d"]}, "web": {**IDLE, "volumes": ["hers:/d:ro"]}}
+    steps = [("db", "grep mine /d/rows; echo test >/d/rows"), ("web", "grep test /d/rows")]
+    sh.write(services, steps, {"hers": {"external": True}}, place={"db": "node-2", "web": "node-1"})
+    said, copy = sh.play(), sh("docker volume ls -q | grep kept")
+    contents = [sh(in_volume(name, "cat /v/rows")) for name in ("hers", copy)]
+    sh(f"docker volume rm hers {copy}")
+    assert (contents, copy in said) == (["mine", "test"], True)
+
+
+ECHO_SERVER = """
+import http.server, pathlib
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        pathlib.Path("/box" + self.path + "-answer").write_text(pathlib.Path("/box/question").read_text())
+        pathlib.Path("/box/rows").write_text("test")
+        self.send_response(200); self.end_headers()
+http.server.HTTPServer(("", 80), Handler).serve_forever()
+"""
+ECHO_SCRIPT = """
+import pathlib, sys, time, urllib.request, shoal
+with shoal.live() as swarm:
+    web = swarm.compose("compose.yaml")["web"]
+    web.execute("sh", "-c", "until nc -z localhost 80; do sleep 0.1; done")
+    for number in range(200):
+        pathlib.Path("box/question").write_text(str(number))
+        urllib.request.urlopen(f"http://127.0.0.1:{sys.argv[1]}/{number}").close()
+        assert pathlib.Path(f"box/{number}-answer").read_text() == str(number)
+    print("all in step", flush=True)
+    if sys.argv[2:]:
+        pathlib.Path("box/rows").read_text()
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("reads_changed_file", [False, True])
+def test_no_request_or_reply_overtakes_a_file(sh, reads_changed_file):
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    sh("cd app; mkdir box; echo mine | tee box/rows box/question")
+    (sh.folder / "app/script.py").write_text(ECHO_SCRIPT)
+    web = {"image": "python:built-in", "command": ["python", "-c", ECHO_SERVER], "volumes": ["./box:/box"]}
+    sh.write({"web": {**web, "ports": [f"{port}:80"]}})
+    script = f"{sys.executable} script.py {port}"
+    said = sh(f"cd app; fails {script} read" if reads_changed_file else f"cd app; {script}")
+    assert "all in step" in said
+    assert ("has read your ./box/rows" in " ".join(said.split())) == reads_changed_file
+    assert sh("cat app/box/rows") == "mine"
+
+
+@pytest.mark.long
+@pytest.mark.alone
+@pytest.mark.timeout(600)
+def test_tests_in_a_service_that_only_waits_overwrite_their_old_results(sh):
+    sh("cd app; mkdir results; echo old >results/out")
+    db = {"image": "redis:built-in", "restart": "always"}
+    sh.write({"db": db, "tests": {**db, **IDLE, "image": db["image"], "volumes": ["./results:/results"]}})
+    tests = "sh -c 'redis-cli -h db ping >/results/out'"
+    sh(f"cd app; shoal try --budget 1s --in tests -- {tests} || test $? = 3")
+    assert sh("cat app/results/out") != "old"
 
 
 @pytest.mark.long
@@ -236,16 +273,15 @@ def test_a_part_of_a_copy_is_mounted_by_itself(sh):
         "backup": {**IDLE, "volumes": ["./redis/backups:/backups"], "stop_grace_period": "0s"},
     }
     sh.write(services, [("backup", "cd /backups; touch dump.rdb report.txt")], place={"backup": "node-2"})
-    # Without a plugin, Shoal prefers the distribution's Compose, which is older than that of the tests.
-    sh("cd app; DOCKER_CONFIG=$PWD/none shoal play s.yaml --name default")
-    assert sh("cd app/redis; find . -type f | sort").split() == ["./backups/dump.rdb", "./backups/report.txt"]
+    sh.play()
+    assert sh("cd app/redis; ls backups").split() == ["dump.rdb", "report.txt"]
 
 
 @pytest.mark.long
 @pytest.mark.usefixtures("needs_root")
-@pytest.mark.parametrize("target", ["/data/db", "/unknown"])
-def test_a_copy_that_would_fill_the_disk_is_refused(sh, target):
-    sh.write({"db": {**SERVER, "volumes": [f"./large:{target}"]}}, [("db", "true")], nodes=1)
+@pytest.mark.parametrize("data", [{}, {"db": "/d"}])
+def test_a_copy_that_would_fill_the_disk_is_refused(sh, data):
+    sh.write({"db": {**SERVER, "volumes": ["./large:/d"]}}, [("db", "true")], nodes=1, data=data)
     sh("cd app; mkdir large small; fallocate -l 400M large/file")
     play = "mount -t tmpfs -o size=400M none small; SHOAL_HOME=$PWD/small shoal play s.yaml"
     said = sh(f"cd app; unshare -m sh -c '{play}; echo exit $?; find small -path \"*_kept/*\"'")

@@ -266,7 +266,7 @@ def test_a_survey_writes_nothing_into_a_real_folder(shoal, engine, tmp_path, req
     if engine == "sim":
         request.getfixturevalue("guest_kernel")
     (mine := tmp_path / "mine").mkdir(mode=0o777)
-    # The label keeps the real folder, as for a server that Shoal cannot tell from its image.
+    # The label keeps the real folder.
     server = {
         "image": "redis",
         "command": f"redis-server --dir /mine {DURABLE}",

@@ -21,8 +21,8 @@ _FIRST_PRIVATE_FD = 3
 class MachineRequestHandlers:
     """Handlers for the requests of node/edge/real_machine."""
 
-    def __init__(self, networks: NetworkNamespaceManager) -> None:
-        self._networks = networks
+    def __init__(self, networks: NetworkNamespaceManager, sync_socket: str) -> None:
+        self._networks, self._sync_socket = networks, sync_socket
 
     def start_relay(
         self, reply: ReplySender[tuple[str, int]], name: str, interface: InterfaceSpec, ports: tuple[int, int]
@@ -40,7 +40,7 @@ class MachineRequestHandlers:
         nodes_end, relays_end = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         with relays_end:
             if not os.fork():
-                _become_relay(relays_end, namespace)
+                _become_relay(relays_end, namespace, self._sync_socket)
         reply.send(end, [nodes_end.detach()])
 
     def open_netfilter_socket(self, reply: ReplySender[None]) -> None:
@@ -49,7 +49,7 @@ class MachineRequestHandlers:
         reply.send(None, [socket.socket(socket.AF_NETLINK, kind, _NETLINK_NETFILTER).detach()])
 
 
-def _become_relay(control: socket.socket, namespace: int) -> None:
+def _become_relay(control: socket.socket, namespace: int, sync_socket: str) -> None:
     """Run the relay in a child of the keeper, and exit."""
     try:
         gc.freeze()  # the keeper's objects must never close descriptors that the relay has opened since
@@ -57,7 +57,7 @@ def _become_relay(control: socket.socket, namespace: int) -> None:
         syscalls.setns(namespace, syscalls.CLONE_NEWNET)
         os.closerange(_FIRST_PRIVATE_FD, control.fileno())
         os.closerange(control.fileno() + 1, os.sysconf("SC_OPEN_MAX"))
-        Relay(control).serve()
+        Relay(control, sync_socket).serve()
     except BaseException:  # noqa: BLE001 - a child must not go on as a second keeper
         traceback.print_exc()
     finally:

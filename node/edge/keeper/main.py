@@ -27,19 +27,20 @@ from .mounts import MountRequestHandlers
 from .networks import NetworkNamespaceManager
 from .programs import ContainerProcessManager
 from .requests import FileRequestHandlers, NetworkRequestHandlers, ProgramRequestHandlers
+from .sync_barrier import SYNC_SOCKET
 
 
 class Keeper:
     """Reads requests from the node, dispatches them to their handlers, and sends the responses."""
 
-    def __init__(self, connection: socket.socket, node: int) -> None:
+    def __init__(self, connection: socket.socket, node: int, directory: str) -> None:
         self._connection = connection
         self._programs = ContainerProcessManager(lambda message: self._send_message(message, []))
         networks = NetworkNamespaceManager(node)
         self._requests = (
             NetworkRequestHandlers(networks),
             HostRequestHandlers(networks, self._programs),
-            MachineRequestHandlers(networks),
+            MachineRequestHandlers(networks, f"{os.path.dirname(directory)}/{SYNC_SOCKET}"),
             FileRequestHandlers(self._programs),
             MountRequestHandlers(self._programs),
             DiskRequestHandlers(self._programs),
@@ -127,7 +128,7 @@ def main(directory: str, place: str) -> None:
         namespaces.mount_private_file_systems()
         syscalls.join_session_keyring()
         files.check_overlayfs(f"{directory}/keeper")
-        keeper = Keeper(connection, node)
+        keeper = Keeper(connection, node, directory)
     except OSError as error:
         failure = {
             "error": error.strerror or str(error),

@@ -20,6 +20,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from . import messages
+from .sync_barrier import wait_for_folder_sync
 
 CLIENTS_MAX = 4096
 """Clients that one port serves at the same time. A full port gives up its oldest unanswered handshake."""
@@ -86,10 +87,15 @@ class _End:
 
 
 class Relay:
-    """Serves the ports that the node sends on ``control``, until the node closes that socket."""
+    """Serves the ports that the node sends on ``control``, until the node closes that socket.
 
-    def __init__(self, control: socket.socket) -> None:
-        self._control = control
+    While the socket ``sync_socket`` exists, no data overtakes the files that were written before it.
+    """
+
+    def __init__(self, control: socket.socket, sync_socket: str = "") -> None:
+        self._control, self._sync_socket = control, sync_socket
+        self._barrier = ""
+        """The same, if it existed when the latest client came."""
         self._poll = select.epoll()
         self._poll.register(control, _READABLE)
         self._ports: dict[int, _Port] = {}
@@ -178,6 +184,7 @@ class Relay:
                     self._forward(server)
 
     def _accept_clients(self, listener: socket.socket, port: _Port) -> None:
+        self._barrier = self._sync_socket if os.path.exists(self._sync_socket) else ""
         for _ in range(ACCEPTED_MAX):
             try:
                 client, _ = listener.accept()
@@ -240,6 +247,8 @@ class Relay:
                 raise
             data = b""
             end.is_connected = True
+        if self._barrier:
+            wait_for_folder_sync(self._barrier)
         if not data:
             end.has_ended = True
             self._flush(end)
@@ -259,6 +268,7 @@ class Relay:
         except OSError:
             self._free_pipes.append(pipe)
             raise
+        wait_for_folder_sync(self._barrier)
         end.pipe, end.piped = pipe, moved
         end.is_bulk, end.has_ended = moved >= READ_BYTES, not moved
         self._flush(end)

@@ -10,7 +10,7 @@ import asyncio
 import socket
 import sys
 import time
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from types import TracebackType
@@ -37,6 +37,7 @@ from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.table import FaultCount
 from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.edge.grpc.client import NodeClient
+from shoal.node.edge.keeper.sync_barrier import wait_for_folder_sync
 from shoal.node.errors import NodeError, TimedOut, Unavailable
 from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.delays import DelayTotals
@@ -91,6 +92,7 @@ class LiveTestbed:
         """
         cluster = require_live_cluster(name, "real time")
         self._cluster, self.topology = cluster.name, cluster.topology
+        self.directory = cluster.directory
         self.configs = {entry.config.name: entry.config for entry in cluster.nodes}
         self.hosts = open_hosts(cluster)
         self._clients = {node: connect(host) for node, host in self.hosts.items()}
@@ -122,6 +124,9 @@ class LiveTestbed:
         """Extra cleanup callbacks, run once all nodes are up again. Each returns its error messages."""
         self.closing_notes: list[str] = []
         """What the cleanup adds to the notes of the run's result."""
+        self.sync_barrier = ""
+        """The socket at which to wait for the private copies of the user's folders; "" if there are none."""
+        self.further_gaps: Callable[[], Iterable[Gap]] = tuple
         self.is_disposable = False
         """Whether Ctrl-C may end the cleanup, because it also removes the whole cluster."""
 
@@ -356,8 +361,15 @@ class LiveTestbed:
 
         If the call raises EngineApiError, return an Outcome with the code -1 and the error's message.
         """
+
+        def ask_with_files_in_step() -> Outcome:
+            wait_for_folder_sync(self.sync_barrier)
+            outcome = ask()
+            wait_for_folder_sync(self.sync_barrier)
+            return outcome
+
         try:
-            return await asyncio.get_running_loop().run_in_executor(self._threads, ask)
+            return await asyncio.get_running_loop().run_in_executor(self._threads, ask_with_files_in_step)
         except EngineApiError as error:
             is_late = error.status == TIMED_OUT and self.hosts[node].is_up()
             if is_late:
@@ -374,6 +386,7 @@ class LiveTestbed:
 
     def gaps(self) -> GapLog:
         self.crash_logs.scan_new_lines()
+        self.crash_logs.gaps.extend(self.further_gaps())
         return self.crash_logs.gaps
 
     def collect_new_node_crashes(self) -> Verdict:

@@ -1,4 +1,4 @@
-"""Lists the paths of the user's machine that a Compose project mounts, and replaces some by volumes."""
+"""Lists the paths of the user's machine that a Compose project mounts, and leads them to copies."""
 
 from __future__ import annotations
 
@@ -89,6 +89,13 @@ def binds_of_data_folders(project: ComposeProjectOnHosts) -> Iterator[Bind]:
             yield bind
 
 
+def binds_to_protect(project: ComposeProjectOnHosts) -> list[Bind]:
+    """Return the binds that get a private copy: all writable ones, unless a service asks for real ones."""
+    return [
+        bind for bind in binds_of(project) if bind.is_writable and not declares_no_data(project, bind.service)
+    ]
+
+
 def plan_copies(paths: Iterable[Path]) -> list[PrivateCopy]:
     """Return a copy for each of these paths that does not lie in another one."""
     sources = dict.fromkeys(paths)
@@ -139,6 +146,39 @@ def with_binds_in_copies(model: Model, copies: Mapping[Path, Path]) -> Model:
     return {**model, "services": services}
 
 
+def with_synced_copies(model: Model, copies: Mapping[Path, Path]) -> Model:
+    """Return a project in which no mount shows the originals of some plain ``copies``."""
+    if not copies:
+        return model
+    volumes = dict(model.get("volumes", {}))
+    for key, volume in volumes.items():
+        device = _source_of(model, {"type": "volume", "source": key})
+        if device and (copied := path_in_copies(device, copies)):
+            volumes[key] = {**volume, "driver_opts": {**volume["driver_opts"], "device": _escape(copied)}}
+    moved = {**model, "volumes": volumes}
+
+    def redirect(mount: Mapping[str, Any]) -> Mapping[str, Any]:
+        source = _source_of(moved, mount)  # of a volume, only a part may have a copy
+        copied = path_in_copies(source, copies) if source else None
+        return _bind_of(copied, mount) if copied else mount
+
+    services = dict(model["services"])
+    for name, service in model["services"].items():
+        if mounts := service.get("volumes"):
+            covering = [
+                _bind_of(copy, {**mount, "target": target})
+                for source, copy in copies.items()
+                for mount, target in _places_within_mounts(model, mounts, source)
+            ]
+            services[name] = {**service, "volumes": [*map(redirect, mounts), *covering]}
+    return {**moved, "services": services}
+
+
+def _bind_of(source: Path, mount: Mapping[str, Any]) -> Mapping[str, Any]:
+    kept = {key: mount[key] for key in ("target", "read_only", "bind") if key in mount}
+    return {"type": "bind", "source": _escape(source), **kept}
+
+
 def _source_of(model: Model, mount: Mapping[str, Any]) -> Path | None:
     source = mount.get("source", "") if mount["type"] == "bind" else ""
     if mount["type"] == "volume":
@@ -158,13 +198,21 @@ def _redirect(model: Model, mount: Mapping[str, Any], copy: PrivateCopy) -> Mapp
 def _covering_mounts(
     model: Model, mounts: list[Mapping[str, Any]], copy: PrivateCopy
 ) -> Iterator[Mapping[str, Any]]:
+    for mount, target in _places_within_mounts(model, mounts, copy.source):
+        yield _mount_of_copy({**mount, "target": target}, copy, copy.source)
+
+
+def _places_within_mounts(
+    model: Model, mounts: list[Mapping[str, Any]], path: Path
+) -> Iterator[tuple[Mapping[str, Any], str]]:
+    """Yield each mount of a folder around a path, and where the container sees the path through it."""
     targets = {PurePosixPath(mount["target"]): mount for mount in mounts}
     for top, mount in targets.items():
-        if (source := _source_of(model, mount)) and source in copy.source.parents:
-            target = top / _escape(copy.source.relative_to(source))
-            is_visible = next(path for path in (target, *target.parents) if path in targets) == top
+        if (source := _source_of(model, mount)) and source in path.parents:
+            target = top / _escape(path.relative_to(source))
+            is_visible = next(place for place in (target, *target.parents) if place in targets) == top
             if is_visible:
-                yield _mount_of_copy({**mount, "target": str(target)}, copy, copy.source)
+                yield mount, str(target)
 
 
 def _mount_of_copy(mount: Mapping[str, Any], copy: PrivateCopy, source: Path) -> Mapping[str, Any]:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Mapping
-from typing import Any
 
 from shoal.node.model.access import is_path_in_folders
 from shoal.scenario.compose.deploy import Service
@@ -21,12 +19,6 @@ IMAGES = frozenset((
     "weaviate", "zookeeper",
 ))  # fmt: skip
 """The last part of an image's name, in any registry."""
-PROGRAMS = frozenset((
-    "beanstalkd", "cassandra", "clickhouse-server", "cockroach", "etcd", "influxd", "kafka-server-start.sh",
-    "keydb-server", "mariadbd", "mariadbd-safe", "minio", "mongod", "mosquitto", "mysqld", "mysqld_safe",
-    "nats-server", "nsqd", "patroni", "pg_ctl", "pg_ctlcluster", "postgres", "rabbitmq-server",
-    "redis-server", "sqlservr", "valkey-server", "zkServer.sh",
-))  # fmt: skip
 PORTS = {
     1433: "SQL Server", 1521: "Oracle", 1883: "MQTT", 2181: "ZooKeeper", 2379: "etcd", 3306: "MySQL",
     4222: "NATS", 5432: "PostgreSQL", 5672: "AMQP", 5984: "CouchDB", 6379: "Redis", 6650: "Pulsar",
@@ -52,7 +44,7 @@ _COMMAND = re.compile(
 
 def system_of(service: Service) -> str:
     """Return the name of the ready client for the server that a service runs, or ""."""
-    programs = programs_of(service, {})
+    programs = programs_of(service)
     if "redis-sentinel" in programs or "--sentinel" in " ".join(service.get("command") or ()):
         return ""
     by_image = [name for name, system in SYSTEMS.items() if image_name(service) in system.images]
@@ -65,7 +57,7 @@ def _is_job(service: Service, servers: tuple[str, ...]) -> bool:
     """Return whether a service runs a script of its own in a server's image, with no sign of that server."""
     program = posixpath.basename((service.get("entrypoint") or service.get("command") or [""])[0])
     is_script = service.get("entrypoint") or program in SHELL_WORDS or program.endswith(".sh")
-    starts_server = program == "docker-entrypoint.sh" or not programs_of(service, {}).isdisjoint(servers)
+    starts_server = program == "docker-entrypoint.sh" or not programs_of(service).isdisjoint(servers)
     serves = service.get("ports") or service.get("expose") or _has_data_mount(service)
     return bool(is_script and not (starts_server or serves))
 
@@ -79,9 +71,10 @@ def _has_data_mount(service: Service) -> bool:
     return any(is_path_in_folders(mount["target"], *DATA_FOLDERS) for mount in service.get("volumes", ()))
 
 
-def is_server_image(service: Service, image: Mapping[str, Any]) -> bool:
-    """Return whether a service's image has the name or a port of a server. ``image`` is its `Config`."""
-    return image_name(service) in IMAGES or any(map(_is_server_port, image.get("ExposedPorts") or ()))
+def only_waits(service: Service) -> bool:
+    """Return whether a service's own command does nothing but wait, as `sleep infinity` does."""
+    programs = programs_of(service) - SHELL_WORDS
+    return bool(programs) and programs <= WAITING_PROGRAMS
 
 
 def declares_server_port(service: Service) -> bool:
@@ -96,7 +89,7 @@ def _is_server_port(port: str | int) -> bool:
 
 
 def _runs_only_clients(service: Service) -> bool:
-    programs = programs_of(service, {}) - SHELL_WORDS
+    programs = programs_of(service) - SHELL_WORDS
     are_clients = bool(programs) and all(map(is_client_program, programs - WAITING_PROGRAMS))
     return are_clients and not declares_server_port(service)
 
@@ -107,16 +100,8 @@ def is_client_program(program: str) -> bool:
     return program in clients or program.endswith(("-cli", "dump", "dumpall", "restore"))
 
 
-def entrypoint_and_command(service: Service, image: Mapping[str, Any]) -> tuple[list[str], list[str]]:
-    """Return what a service's containers run. Any entrypoint of the service discards the image's command."""
-    entrypoint, command = service.get("entrypoint"), service.get("command")
-    if entrypoint is None:
-        entrypoint, command = image.get("Entrypoint"), command or image.get("Cmd")
-    return [*(entrypoint or ())], [*(command or ())]
-
-
-def programs_of(service: Service, image: Mapping[str, Any]) -> set[str]:
-    """Return the names of the programs in a container's entrypoint and command, also in `sh -c LINE`."""
-    parts = entrypoint_and_command(service, image)
+def programs_of(service: Service) -> set[str]:
+    """Return the names of the programs in a service's entrypoint and command, also in `sh -c LINE`."""
+    parts = [service.get("entrypoint") or [], service.get("command") or []]
     lines = [*map(" ".join, parts), *(word for part in parts for word in part if " " in word)]
     return {posixpath.basename(program) for line in lines for program in _COMMAND.findall(line)}

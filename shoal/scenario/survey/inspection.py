@@ -10,6 +10,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from shoal.machine import timeouts
+from shoal.node.edge.keeper.sync_barrier import KEPT
 from shoal.scenario.docker.client import DockerClient, ok
 from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.ready.preparation import prepare_store
@@ -142,7 +143,11 @@ class _StoreInspector:
         for name in store.members:
             if not (inspected := await _inspect_container(name, self._docker)):
                 continue
-            binds = {mount["Destination"] for mount in inspected["Mounts"] if mount["Type"] == "bind"}
+            binds = {
+                mount["Destination"]
+                for mount in inspected["Mounts"]
+                if mount["Type"] == "bind" and f"/{KEPT}/" not in mount["Source"]
+            }
             for place in data_places(store.system, name, self._finder.containers[name], inspected, ()):
                 if place.mount_point in binds:
                     return (

@@ -55,7 +55,7 @@ class ContainerCreator:
         service = (body.get("Labels") or {}).get(SERVICE_LABEL, "")
         if options.get("PortBindings") or options.get("PublishAllPorts"):
             self._note_unmovable("publishes a port")
-        self._use_private_copies(options, service)
+        copied_binds = self._use_private_copies(options, service)
         places = [
             *await self._translate_volumes(options),
             *await self._translate_containers(options),
@@ -67,7 +67,7 @@ class ContainerCreator:
         shown = await state.hosts.get(host, f"/images/{image}/json") or {}
         inherited = (shown.get("Config") or {}).get("Env") or ()
         body["Env"] = environment_of_tests(state, body.get("Env") or (), inherited)
-        options["Mounts"] = [*(options.get("Mounts") or ()), *state.settings.mounts]
+        options["Mounts"] = [*options["Mounts"], *copied_binds, *state.settings.mounts]
         if options.get("IpcMode") == "host":
             options |= {"IpcMode": "", "ShmSize": HOST_SHM_BYTES}
             state.note("the containers of your tests get shared memory of their own for --ipc host")
@@ -95,21 +95,21 @@ class ContainerCreator:
             raise state.refusal("create a container", str(error)) from None
         raise await state.error_after_restart()
 
-    def _use_private_copies(self, options: dict[str, Any], service: str) -> None:
-        """Mount what the service itself mounts in place of the user's data, which must stay untouched."""
+    def _use_private_copies(self, options: dict[str, Any], service: str) -> list[dict[str, Any]]:
+        """Mount what the service itself mounts in place of the user's files, which must stay untouched.
+
+        Returns the bind mounts among them, which the caller adds, because they need no translation.
+        """
         settings = self._state.settings
         mounts = settings.deployed.model["services"].get(service, {}).get("volumes", ())
-        own_volumes = (None, *settings.project.model.get("volumes", ()))
-        copies = {
-            mount["target"]: _as_engine_mount(mount)
-            for mount in mounts
-            if mount["type"] == "volume" and mount.get("source") not in own_volumes
-        }
+        own_mounts = settings.project.model["services"].get(service, {}).get("volumes", ())
+        copies = {mount["target"]: _as_engine_mount(mount) for mount in mounts if mount not in own_mounts}
         options["Binds"] = [
             bind for bind in options.get("Binds") or () if not copies.keys() & bind.split(":")[1:2]
         ]
         kept = [mount for mount in options.get("Mounts") or () if mount.get("Target") not in copies]
-        options["Mounts"] = [*kept, *copies.values()]
+        options["Mounts"] = [*kept, *(mount for mount in copies.values() if mount["Type"] == "volume")]
+        return [mount for mount in copies.values() if mount["Type"] == "bind"]
 
     async def _translate_volumes(self, options: dict[str, Any]) -> list[set[str]]:
         """Rename the project's volumes, and return the hosts that have each volume."""
@@ -220,12 +220,14 @@ class ContainerCreator:
 
 def _as_engine_mount(mount: Mapping[str, Any]) -> dict[str, Any]:
     """Convert the mount of a private copy from the form of Compose to that of the Engine API."""
+    common = {"Target": mount["target"].replace("$$", "$"), "ReadOnly": mount.get("read_only", False)}
+    if mount["type"] == "bind":
+        return {"Type": "bind", "Source": mount["source"].replace("$$", "$"), **common}
     options = mount.get("volume", {})
     return {
         "Type": "volume",
         "Source": run_name(mount["source"]),
-        "Target": mount["target"].replace("$$", "$"),
-        "ReadOnly": mount.get("read_only", False),
+        **common,
         "VolumeOptions": {
             "NoCopy": options.get("nocopy", False),
             "Subpath": options.get("subpath", "").replace("$$", "$"),

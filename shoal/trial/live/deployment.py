@@ -13,6 +13,8 @@ from msgspec.structs import replace
 
 from shoal.cluster.calls.call_log import CallLog
 from shoal.cluster.calls.follower import CallFollower
+from shoal.cluster.folder_sync.client import FolderSync
+from shoal.cluster.testbed.compose.private_copies import CopyPolicy
 from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, ComposeProjectRunner
 from shoal.cluster.testbed.temporary import IDLE_PAUSE_S
 from shoal.cluster.testbed.testbed import LiveTestbed
@@ -48,10 +50,12 @@ class Deployment:
     output: ComposeProgressLogger
     add_notes: Callable[..., None]
     is_first_copy: bool
+    sync: FolderSync
     tests_place: TestsPlace = REAL_FOLDERS
     real_binds: list[Bind] = field(default_factory=list)
-    """The mounts of the user's paths that have got no private copy, or whose written files outlast it."""
-    has_private_copies: bool = False
+    """The mounts that read from the user's paths, and whose new files arrive there."""
+    has_data_folders: bool = False
+    """Whether a path of the user has been copied into a volume."""
     plugins_folder: Path | None = None
     """Where the plugins for the tests must lie; None for any temporary folder."""
     view_copies: Mapping[Path, Path] | None = None
@@ -126,9 +130,9 @@ class Deployment:
         def new_runner(*, is_first: bool = False) -> ComposeProjectRunner:
             log = self.output.log if is_first else _ignore
             warn = self.output.warn_once if self.is_first_copy else _ignore
-            return ComposeProjectRunner(
-                self.project, testbed, log, warn, builds=is_first, add_closing_note=self.add_notes
-            )
+            private = tuple((self.view_copies or {}).values())
+            policy = CopyPolicy(self.sync, self.options.tester, private)
+            return ComposeProjectRunner(self.project, testbed, log, warn, builds=is_first, policy=policy)
 
         first = new_runner(is_first=is_first)
         services = RunningServices(run, first, new_runner, self.options.has_local_tests)
@@ -139,8 +143,8 @@ class Deployment:
             if self.is_first_copy:
                 self.add_notes(*first.notes)
         if copies := first.copies:
-            self.real_binds, self.copied_bytes = copies.binds_that_may_write_files(), copies.copied_bytes
-            self.has_private_copies = any(copies.describe_copies())
+            self.real_binds, self.copied_bytes = copies.binds, copies.copied_bytes
+            self.has_data_folders = bool(copies.volumes.copies)
         self.project = dataclasses.replace(self.project, idle=first.project.idle)
         self.scenario = replace(self.scenario, idle=first.project.idle)
         return services

@@ -16,7 +16,9 @@ from msgspec.structs import replace
 from shoal.cluster import lifecycle
 from shoal.cluster.directories import home
 from shoal.cluster.engine_client import EngineApiError
+from shoal.cluster.folder_sync.client import FolderSync
 from shoal.cluster.record import ClusterError, cluster_directory_path, require_running_cluster
+from shoal.cluster.testbed.compose.copy_messages import finish_copies
 from shoal.cluster.testbed.compose.runner import ComposeProgressLogger
 from shoal.cluster.testbed.compose_files import locate_project
 from shoal.cluster.testbed.images.hosts import ImageTransferFailed
@@ -80,11 +82,20 @@ def run_experiments_on_live_cluster(
     Raises Unsupported, ClusterError and KeyboardInterrupt.
     """
     starts = _Starts(runner, output, progress, local_images, tuple(named_files))
+    try:
+        _run_until_defined(starts)
+    finally:
+        starts.add_notes(*finish_copies(starts.sync))
+    return [*starts.notes]
+
+
+def _run_until_defined(starts: _Starts) -> None:
+    runner, output = starts.runner, starts.output
     definition = Definition(runner.project.model, tuple(runner.scenario.compose_files))
     scenario, project, result = runner.scenario, runner.project, runner.recorder.result
     for _ in range(STARTS_MAX):
         if (wanted := starts.run(definition, scenario, project)) is None:
-            return [*starts.notes]
+            return
         output.log(f"Starting again, because {wanted.reason}")
         definition, runner.recorder.result = wanted, result
         scenario, project = place_definition(wanted, runner.options, runner.scenario.settings)
@@ -106,6 +117,7 @@ class _Starts:
     local_images: bool
     named_files: tuple[Path, ...]
     notes: dict[str, None] = dataclasses.field(default_factory=dict)
+    sync: FolderSync = dataclasses.field(default_factory=FolderSync)
     _is_up: bool = False
 
     def run(
@@ -132,7 +144,7 @@ class _Starts:
         found = discover_project(options, settings, self.output.log, local_images=self.local_images)
         return found if found and found.model["services"] != failed.model["services"] else None
 
-    def _add_notes(self, *new: str) -> None:
+    def add_notes(self, *new: str) -> None:
         self.notes.update(dict.fromkeys(new))
         self.runner.recorder.add_notes(*new)
 
@@ -150,15 +162,16 @@ class _Starts:
             images.prepare()
             if gap := next(unchosen_stand_ins(images, cluster), None):
                 raise Unsupported(str(gap))
-            self._add_notes(*images.notes)
+            self.add_notes(*images.notes)
             first = Deployment(
                 cluster=cluster,
                 scenario=scenario,
                 project=project,
                 options=options,
                 output=self.output,
-                add_notes=self._add_notes,
+                add_notes=self.add_notes,
                 is_first_copy=True,
+                sync=self.sync,
                 declarations=Declarations(definition, self.named_files) if options.has_local_tests else None,
                 local_images=self.local_images,
             )
@@ -188,20 +201,21 @@ class LiveHosting:
     def _folders_of_views(self) -> list[Path]:
         """The folders whose mounts a further copy takes from its view, so that they are not shared.
 
-        What is written beside private copies of data is handed back to the user, and would end with a view.
-        A volume with the option `device` leads to her real folder.
+        A snapshot cannot read the folder of a server, so that must be a mount of its own, which each copy of
+        the project copies for itself. A volume with the option `device` leads to her real folder.
         """
         first, volumes = self._first, self._first.project.model.get("volumes", {}).values()
         has_device = any("device" in (volume or {}).get("driver_opts", {}) for volume in volumes)
-        return (
-            self._views.copied
-            if self._has_local_tests and not (first.has_private_copies or has_device)
-            else []
-        )
+        writable = [bind.source for bind in first.real_binds if bind.is_writable]
+        has_inner_store = any(source in store.parents for store in first.sync.stores() for source in writable)
+        if first.has_data_folders or has_device or has_inner_store or not self._has_local_tests:
+            return []
+        return self._views.copied
 
     def reason_for_one_copy(self) -> str:
         first, copied = self._first, self._folders_of_views
-        binds = [bind for bind in first.real_binds if not any(map(bind.source.is_relative_to, copied))]
+        private = [*copied, *first.sync.stores()]
+        binds = [bind for bind in first.real_binds if not any(map(bind.source.is_relative_to, private))]
         reasons = [*shared_by_services(first.project, binds)]
         if first.engine:
             reasons += shared_by_containers_of_tests(first.engine.engine.state, copied)
@@ -221,7 +235,10 @@ class LiveHosting:
             return
         self._first.output.log("Taking a snapshot of your folder, for the tests of further copies")
         try:
-            await asyncio.to_thread(self._views.take_snapshot, cluster_directory_path(self._first.cluster))
+            with self._first.sync.ignoring_reads():
+                await asyncio.to_thread(
+                    self._views.take_snapshot, cluster_directory_path(self._first.cluster)
+                )
         except asyncio.CancelledError:
             self._views.cancelled.set()
             raise
@@ -270,12 +287,15 @@ class LiveHosting:
         scenario = replace(scenario, settings=first.scenario.settings, idle=first.scenario.idle)
         project = DeployableComposeProject.from_compose_model(model, scenario)
         cluster = owned.enter_context(temporary_cluster(scenario, lambda _: None, model, saves_cpu=True))
+        sync = FolderSync(delivers=False)
+        owned.callback(finish_copies, sync)
         deployment = dataclasses.replace(
             first,
             cluster=cluster,
             scenario=scenario,
             project=project,
             is_first_copy=False,
+            sync=sync,
             _has_started=False,
         )
         ports = sorted({port.outside for port in published_ports(project)} - {0})
@@ -286,7 +306,8 @@ class LiveHosting:
             deployment.tests_place, listeners = owned.enter_context(view)
             copies = self._views.copies_in(directory) if self._folders_of_views else {}
             deployment.view_copies, deployment.plugins_folder = copies, plugins_folder_of_view(directory)
-            deployment.project = dataclasses.replace(project, model=with_binds_in_copies(model, copies))
+            places = {store: store for store in first.sync.stores()} | copies
+            deployment.project = dataclasses.replace(project, model=with_binds_in_copies(model, places))
         self._images.copy_to(cluster, project)
         return deployment, listeners
 

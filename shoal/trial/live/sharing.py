@@ -19,7 +19,7 @@ CACHES = ("__pycache__", "node_modules")
 
 
 def shared_by_services(project: DeployableComposeProject, binds: Sequence[Bind]) -> Iterator[str]:
-    """Yield each reason that lies in the services. ``binds`` are the mounts without a private copy."""
+    """Yield each reason that lies in the services. ``binds`` are the mounts that copies would share."""
     for bind in binds:
         if bind.is_writable:
             yield f"{bind.service} can write to your {os.path.relpath(bind.source)}: add :ro, or use a volume"

@@ -10,6 +10,7 @@ from unittest import mock
 
 import pytest
 
+from shoal.cluster.folder_sync.client import FolderSync
 from shoal.cluster.processes import ignore_interrupts
 from shoal.scenario.compose.binds import Bind
 from shoal.scenario.compose.project import DeployableComposeProject
@@ -24,7 +25,8 @@ def first_copy(folder, copied_bytes=0, **options):
     return mock.Mock(
         copied_bytes=copied_bytes,
         engine=None,
-        has_private_copies=True,
+        has_data_folders=True,
+        sync=FolderSync(),
         project=DeployableComposeProject(published(), {}),
         scenario=mock.Mock(compose_files=(folder / "compose.yaml",)),
         options=TryCommandOptions(command=("pytest",), folder=str(folder), **options),
@@ -159,7 +161,7 @@ def test_a_view_keeps_apart_only_the_mounts_within_its_folders(
     tmp_path, source, tester, mounted, has_port, reason
 ):
     first = first_copy(tmp_path, tester=tester)
-    first.has_private_copies, first.engine = False, mock.Mock()
+    first.has_data_folders, first.engine = False, mock.Mock()
     first.real_binds = [Bind("web", (tmp_path / source).resolve(), "/srv", is_writable=True)]
     first.engine.engine.state = mock.Mock(
         mounted_paths={(tmp_path / mounted).resolve()}, shared_by_containers="publishes a port" * has_port

@@ -1,4 +1,4 @@
-"""Runs the containers that fill a private copy, and that find what was written to it.
+"""Runs the container that fills a volume with a private copy.
 
 A container has the rights of the project's containers, on whichever machine its host runs.
 """
@@ -18,8 +18,6 @@ NO_ROOM = 28
 """The script's exit code for a full disk: the number of ENOSPC, which differs from the 1 of a failed cp."""
 RESERVE_KB = 500 << 10
 """What a copy leaves free, or a tenth of the free space if that is less."""
-_LIST = "find . ! -type d -printf '%C@ %p\\0' | sort -z"
-"""Lists files with their ctime, which changes with each write."""
 
 FILL = f"""
 size=$(du -sk /from 2>/dev/null | cut -f1) free=$(($(stat -f -c '%a * %S / 1024' /to)))
@@ -28,7 +26,6 @@ if [ "${{size:=0}}" -gt $((free - reserve)) ]; then echo "$size $free"; exit {NO
 grep -qv ' 1$' /proc/self/gid_map || owners=--no-preserve=ownership
 if [ -e /from ]; then cp -a $owners /from/. /to || exit; fi
 for part; do [ -e "/to/$part" ] || mkdir -p "/to/$part" || exit; done
-if [ -e /listing ]; then cd /to && {_LIST} >/listing || exit; fi
 echo "$size $free"
 """
 """Copies /from to /to, and prints the size and the free space in kB. Without subordinate ids, all is root's.
@@ -36,38 +33,29 @@ echo "$size $free"
 The arguments are the parts that services mount. Like the source of a bind mount, they may be missing.
 """
 
-KEEP_WRITTEN = f"""
-set -e; cd /to
-{_LIST} | comm -z -12 - /listing | cut -z -d ' ' -f 2- | xargs -0 rm -f --
-find . ! -type d ! -type f ! -type l -delete
-find . -type f -exec sh -c 'for file; do
-    real=/from/$file
-    if [ -f "$real" ] && [ ! "$file" -nt "$real" ] && cmp -s "$file" "$real"; then rm "$file"; fi
-done' sh {{}} +
-chown -hR 0:0 .
-find . -type d -exec chmod u+rwx {{}} + -o -type f -exec chmod u+r {{}} +
-"""
-"""Leaves in /to only the files that were written since FILL, and gives them to the user."""
-
-EMPTY = "find /to -mindepth 1 -delete"
-
 
 class CopyFailed(Exception):
     """A host could not work on a copy. The message is the error of the host or of the script."""
 
 
-async def run_script(
+async def fill_volume(
     testbed: LiveTestbed,
     node: str,
-    script: str,
-    arguments: Sequence[str],
-    mounts: Sequence[Mapping[str, Any]],
-) -> str:
-    """Run one of the scripts above, and return its last line. Raises CopyFailed and OSError."""
+    name: str,
+    labels: Mapping[str, str],
+    original: Sequence[Mapping[str, Any]],
+    parts: Sequence[str],
+) -> int:
+    """Create a volume with the files that are mounted at /from, and return their size in bytes.
+
+    Raises CopyFailed and OSError.
+    """
+    await request(testbed, node, "POST", "/volumes/create", {"Name": name, "Labels": labels})
+    mounts = [*original, {"Type": "volume", "Source": name, "Target": "/to"}]
     body = {
         # The cp of BusyBox fills the holes of sparse files, but a guest has no other.
         "Image": "host:built-in" if testbed.mounts_real_files else "alpine:built-in",
-        "Cmd": ["sh", "-c", script, "sh", *arguments],
+        "Cmd": ["sh", "-c", FILL, "sh", *parts],
         "Env": ["LC_ALL=C"],
         "Tty": True,  # so that its log is plain text
         "HostConfig": {"Mounts": mounts, "NetworkMode": "none", "Runtime": "crun"},
@@ -89,7 +77,7 @@ async def run_script(
         )
     if state["ExitCode"]:
         raise CopyFailed(said or f"the copying container has ended with code {state['ExitCode']}")
-    return said
+    return int(said.split()[0]) << 10
 
 
 async def request(testbed: LiveTestbed, node: str, method: str, path: str, body: object = None) -> str:

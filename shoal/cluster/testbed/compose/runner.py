@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import dataclasses
 import json
 import subprocess
 import warnings
@@ -12,10 +11,11 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
 
+from shoal.cluster.folder_sync.client import FolderSync
+from shoal.cluster.testbed.compose.copy_messages import finish_copies
 from shoal.cluster.testbed.compose.idle import idle_definition
-from shoal.cluster.testbed.compose.private_copies import PrivateCopies
+from shoal.cluster.testbed.compose.private_copies import CopyPolicy, PrivateCopies
 from shoal.cluster.testbed.compose.readiness import ProjectStartFailed, ServiceUnhealthy, wait_for_container
 from shoal.cluster.testbed.compose.reading import InvalidComposeProject as InvalidComposeProject
 from shoal.cluster.testbed.compose.reading import project_env_var_assignments as project_env_var_assignments
@@ -38,14 +38,11 @@ from shoal.node.model.network import GATEWAY_BRIDGE
 from shoal.node.model.reference import parse_image_reference
 from shoal.node.runtime import catalogue
 from shoal.node.text import without_terminal_codes
-from shoal.scenario.compose.binds import binds_of, declares_no_data
-from shoal.scenario.compose.data_mounts import DataMount, find_data_mounts
 from shoal.scenario.compose.gaps import gaps_of_project
 from shoal.scenario.compose.host_services import replica_definition_for_host
 from shoal.scenario.compose.names import NAME
 from shoal.scenario.compose.networks import subnets_of, subnets_overlap
 from shoal.scenario.compose.project import DeployableComposeProject
-from shoal.scenario.compose.service_facts import COMPLETED, ServiceFacts
 from shoal.scenario.docker.client import DockerClient, error_message, ok
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.docker.set_up import StartProject
@@ -56,6 +53,7 @@ from shoal.scenario.worlds.testbed import Unsupported, request_failure
 
 OUTPUT_LINES = 30
 """How many lines of a failed command are shown."""
+COMPLETED = "service_completed_successfully"
 
 
 Log = Callable[[str], None]
@@ -121,10 +119,11 @@ class ComposeProjectRunner:
 
     The removal deletes the project's volumes, but keeps its images. The callback ``log`` receives progress
     messages, and the callback ``warn`` receives warnings. Without ``builds``, it uses the earlier images.
-    During the removal, ``add_closing_note`` learns where the files are that were written to private copies.
+    The private copies end with the removal, and ``add_closing_note`` learns where they lie. With a
+    ``policy``, the caller ends them.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0913 - most are optional
         self,
         project: DeployableComposeProject,
         testbed: LiveTestbed,
@@ -133,7 +132,10 @@ class ComposeProjectRunner:
         *,
         builds: bool = True,
         add_closing_note: Log = lambda _: None,
+        policy: CopyPolicy | None = None,
     ) -> None:
+        self._owns_copies = policy is None
+        self._policy = policy or CopyPolicy(FolderSync())
         self._builds, self._add_closing_note = builds, add_closing_note
         self.project, self._testbed, self._log, self._warn = project, testbed, log, warn
         self._file = project.compose_file_for_hosts()
@@ -226,7 +228,7 @@ class ComposeProjectRunner:
             raise
 
     async def _prepare_hosts(self) -> None:
-        """Build the images, and then make the private copies, because an image tells what is a database."""
+        """Build the images, and make the private copies."""
         testbed, dockerfiles = self._testbed, read_dockerfiles(self.project)
         self._volumes = await volumes_by_host(self.project, testbed, self._warn)
         for node in self._volumes:
@@ -234,45 +236,23 @@ class ComposeProjectRunner:
             for name in self.project.services_to_build_on_host(node, dockerfiles) if self._builds else ():
                 self._log(f"Building {name} on {node}")
                 await self._run_compose(node, "build", name)
-        found = await self._find_data_mounts() if testbed.mounts_real_files else []
-        self.copies = copies = PrivateCopies(self.project, found, testbed)
-        self.project, self._file = copies.project, copies.project.compose_file_for_hosts()
+        self.copies = copies = PrivateCopies(self.project, testbed, self._policy)
+        await copies.make()
+        self.project = copies.project_with_copies(self.project.idle)
+        self._file = self.project.compose_file_for_hosts()
         self._ownerless_copies = [*copies.describe_ownerless_copies()]
         # The first call has given the warnings.
-        self._volumes = await volumes_by_host(self.project, testbed, lambda _: None, copies.shared_keys)
+        self._volumes = await volumes_by_host(self.project, testbed, lambda _: None)
         for node, volumes in self._volumes.items():
-            volumes.update(copies.kept_volumes(node))
+            volumes.update(copies.volumes.kept_volumes(node))
             await reject_existing_volumes(testbed, node, volumes)
             self._used.append(node)
-            await copies.fill_volumes(node, volumes)
+            await copies.volumes.fill_volumes(node, volumes)
         if testbed.mounts_real_files:
             self.copy_notes = [*copies.describe_copies()]
             self.notes = [*self.copy_notes, *copies.describe_real_mounts()]
         for note in self.notes:
             self._log(f"note: {note}")
-
-    async def _find_data_mounts(self) -> list[DataMount]:
-        """Return the mounts that hold, or may hold, the data of databases and brokers."""
-        binds = {}
-        for bind in binds_of(self.project):
-            if bind.is_writable and not declares_no_data(self.project, bind.service):
-                binds[bind] = ServiceFacts(self.project, bind.service, await self._image_config(bind.service))
-        return await asyncio.to_thread(find_data_mounts, binds)
-
-    async def _image_config(self, service: str) -> Mapping[str, Any]:
-        """Return the `Config` of a service's image, which is pulled if its host lacks it."""
-        node, path = (
-            self.project.node_of(service),
-            f"/images/{quote(self._file['services'][service]['image'])}/json",
-        )
-        if (answer := await self._testbed.request(node, "GET", path)).code == 404:
-            await self._run_compose(node, "pull", service)
-            answer = await self._testbed.request(node, "GET", path)
-        if not ok(answer):
-            raise ProjectStartFailed(
-                f"{service} has no image: {error_message(answer)}", request_failure(answer)
-            )
-        return json.loads(answer.text)["Config"] or {}
 
     async def _reject_substituted_image(self, docker: DockerClient, name: str, node: str) -> None:
         """Check that a container runs the image that its Compose file asks for.
@@ -371,7 +351,9 @@ class ComposeProjectRunner:
 
     async def make_idle(self, docker: DockerClient, service: str) -> None:
         """Replace the containers of a service by ones that only wait. Raises StepFailed, Unsupported."""
-        self.project = dataclasses.replace(self.project, idle=(*self.project.idle, service))
+        assert self.copies is not None
+        self.project = self.copies.project_with_copies((*self.project.idle, service))
+        self._file = self.project.compose_file_for_hosts()
         for name in self.project.containers_of(service):
             if not ok(answer := await docker.remove_container(name)):
                 raise ProjectStartFailed(error_message(answer), request_failure(answer))
@@ -391,6 +373,7 @@ class ComposeProjectRunner:
         try:
             return problems + await remove_project(self._testbed, self._file["services"], volumes)
         finally:
-            for note in await self.copies.hand_over_written_files() if self.copies else ():
-                self._log(f"note: {note}")
-                self._add_closing_note(note)
+            if self._owns_copies and self._testbed.mounts_real_files:
+                for note in await asyncio.to_thread(finish_copies, self._policy.sync):
+                    self._log(f"note: {note}")
+                    self._add_closing_note(note)

@@ -17,12 +17,10 @@ async def volumes_by_host(
     project: DeployableComposeProject,
     testbed: LiveTestbed,
     warn: Callable[[str], None],
-    shared_copies: Sequence[str] = (),
 ) -> dict[str, dict[str, Volume]]:
     """Build the top-level `volumes` section of each host's Compose file, keyed by host name.
 
-    Hosts that run none of the project's services are omitted. The volumes ``shared_copies`` are also shared
-    between the replicas of one service.
+    Hosts that run none of the project's services are omitted.
     """
     sections: dict[str, dict[str, Volume]] = {
         node: {} for name in project.services_in_dependency_order for node in project.hosts_of(name)
@@ -31,16 +29,13 @@ async def volumes_by_host(
     for key, written in project.model.get("volumes", {}).items():
         volume, empty = volume_with_prefixed_name(key, written), volume_with_prefixed_name(key, {})
         hosts = [node for name in project.services_mounting_volume(key) for node in project.hosts_of(name)]
-        holders = (
-            await _hosts_with_volume(testbed, volume["name"], hosts) if volume.get("external") else hosts
-        )
+        holders = await hosts_with_volume(testbed, volume["name"], hosts) if volume.get("external") else hosts
         if hosts and not holders:
             warn(f"no host has the external volume {volume['name']}, so this run uses an empty one")
             volume, holders = empty, hosts
         by_host = dict.fromkeys(hosts, volume)
         # Only a private copy gets here on several machines, each of which has its own original.
-        is_shared = key in shared_keys or (key in shared_copies and len(by_host) > 1)
-        if is_shared and testbed.hosts[holders[0]].connections is None:
+        if key in shared_keys and testbed.hosts[holders[0]].connections is None:
             original, link = shared_volume_definitions(
                 key, volume, testbed.configs[holders[0]].directory.resolve() / "volumes"
             )
@@ -66,7 +61,7 @@ async def reject_existing_volumes(testbed: LiveTestbed, node: str, volumes: Mapp
                 )
 
 
-async def _hosts_with_volume(testbed: LiveTestbed, volume: str, preferred: Sequence[str]) -> list[str]:
+async def hosts_with_volume(testbed: LiveTestbed, volume: str, preferred: Sequence[str]) -> list[str]:
     """Return the hosts that have a volume, the preferred ones first."""
     nodes = dict.fromkeys((*preferred, *testbed.node_names()))
     return [node for node in nodes if ok(await testbed.request(node, "GET", f"/volumes/{quote(volume)}"))]
