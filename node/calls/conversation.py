@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ..model.call_protocols import CallProtocol, ReplyClass
+from ..model.call_protocols import CallProtocol, Repeat, ReplyClass
 from .events import (
     CallEvent,
     Cancelled,
@@ -33,6 +33,7 @@ class Request(NamedTuple):
     is_effect_unknown: bool = False
     key_digest: int = 0
     lifetime_s: float = 0.0
+    repeat: Repeat = ""
 
 
 class Outcome(NamedTuple):
@@ -53,10 +54,15 @@ class Call:
 
     number: int
     is_write: bool
+    repeat: Repeat
     request: Content
     reply: Content = field(default_factory=Content)
     has_request_ended: bool = False
     has_reply_begun: bool = False
+    retry_key: int = 0
+    is_reply_empty: bool = False
+    reply_values: int | None = None
+    """None if the whole reply counts as its values."""
 
 
 class Conversation:
@@ -75,7 +81,8 @@ class Conversation:
         if len(self.open_calls) >= MAX_OPEN_CALLS:
             raise Unreadable("too many calls wait for a reply")
         self._count += 1
-        call = self.open_calls[self._count] = Call(self._count, request.is_write, content or Content())
+        call = Call(self._count, request.is_write, request.repeat, content or Content())
+        self.open_calls[self._count] = call
         self._events.append(RequestBegan(call.number, request.kind[:MAX_KIND_LENGTH], *request[1:]))
         return call
 
@@ -92,7 +99,9 @@ class Conversation:
     def end_request(self, call: Call) -> None:
         if not call.has_request_ended and call.number in self.open_calls:
             call.has_request_ended = True
-            self._events.append(RequestEnded(call.number, call.request.size, call.request.digest))
+            self._events.append(
+                RequestEnded(call.number, call.request.size, call.request.digest, call.retry_key)
+            )
 
     def begin_reply(self, call: Call) -> None:
         if not call.has_reply_begun and call.number in self.open_calls:
@@ -104,7 +113,11 @@ class Conversation:
         self.end_request(call)
         self.begin_reply(call)
         if self.open_calls.pop(call.number, None):
-            self._events.append(ReplyEnded(call.number, *outcome, call.reply.size, call.reply.digest))
+            reply = call.reply
+            values = reply.digest if call.reply_values is None else call.reply_values
+            self._events.append(
+                ReplyEnded(call.number, *outcome, reply.size, reply.digest, call.is_reply_empty, values)
+            )
 
     def cancel(self, call: Call, *, is_by_caller: bool) -> None:
         if self.open_calls.pop(call.number, None):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple, Protocol, TypeAlias
 
-from ..model.call_protocols import CallProtocol, ReplyClass
+from ..model.call_protocols import CallProtocol, Repeat, ReplyClass
 
 
 class RequestBegan(NamedTuple):
@@ -26,6 +26,8 @@ class RequestBegan(NamedTuple):
     """A checksum of the first key of a Redis command; 0 if it is unknown."""
     lifetime_s: float = 0.0
     """The relative expiry that a Redis command gives its key; 0 if it gives none."""
+    repeat: Repeat = ""
+    """What it does if it is executed again. A statement in a transaction has it too, and its commit not."""
 
 
 class RequestGrew(NamedTuple):
@@ -44,6 +46,8 @@ class RequestEnded(NamedTuple):
     """The bytes of the request's content, without headers."""
     digest: int
     """A checksum of the request's target and content, which is equal for a verbatim retry."""
+    retry_key: int = 0
+    """A checksum of what lets the callee recognize a retry, such as an idempotency key; 0 without one."""
 
 
 class ReplyBegan(NamedTuple):
@@ -61,6 +65,10 @@ class ReplyEnded(NamedTuple):
     """The protocol's code, such as "503", "UNAVAILABLE", "READONLY" or "23505"; "" if it has none."""
     size: int
     digest: int
+    is_empty: bool = False
+    """Whether it reports nothing: no changed row, no new member, or no number other than 0."""
+    values: int = 0
+    """A checksum of the counts and ids that it reports; 0 if it has none."""
 
 
 class Cancelled(NamedTuple):

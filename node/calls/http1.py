@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import sys
 from collections import deque
 from contextlib import suppress
 
@@ -12,6 +11,7 @@ import httptools
 from ..model.call_protocols import CallProtocol
 from .conversation import BROKEN_OFF, Call, Conversation, Outcome, Parser
 from .http_meaning import describe_request, outcome_of_status
+from .http_repeats import read_key_of_body, read_values_of_reply, watch_request
 from .stream import MAX_HEAD_BYTES, ByteStream, Content, Reading, Unreadable
 from .traits import ProtocolTraits
 
@@ -90,8 +90,10 @@ class Http1Parser(Parser):
             method = parser.get_method()
             call = self._calls.begin_request(describe_request(method, head.target, head.headers))
             call.request.add_to_digest(b"%s %s " % (method, head.target))
+            watch_request(call, method, head.target, head.headers)
             self._waiting.append((call, method))
             yield from _read_body(stream, head, call.request)
+            read_key_of_body(call)
             self._calls.end_request(call)
 
     def read_replies(self, stream: ByteStream) -> Reading[None]:
@@ -114,13 +116,19 @@ class Http1Parser(Parser):
         call, method = self._waiting.popleft()
         self._calls.begin_reply(call)
         head = yield from _read_reply_head(stream)
+        if b"content-encoding" in head.headers:
+            call.reply.sample = None
         is_tunnel = status == _SWITCHING_PROTOCOLS or (method == b"CONNECT" and status < 300)
         if not is_tunnel and method != b"HEAD" and status not in (204, 304):
             if head.is_chunked or b"content-length" in head.headers:
                 yield from _read_body(stream, head, call.reply)
             else:
                 self._outcome_at_close = outcome_of_status(status)
-                yield from stream.pass_into(call.reply, sys.maxsize)
+                while True:  # only the callee's FIN ends this reply
+                    read_values_of_reply(call)
+                    yield from stream.peek(1)
+                    call.reply.add(stream.take_available(len(stream.unread)))
+        read_values_of_reply(call)
         self._calls.end_reply(call, outcome_of_status(status))
         if is_tunnel:
             raise Unreadable("the connection has changed its protocol")

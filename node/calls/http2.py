@@ -13,6 +13,7 @@ from ..model.call_protocols import CallProtocol
 from .conversation import BROKEN_OFF, Call, Conversation, Outcome, Parser, Request
 from .detection import HTTP2_PREFACE
 from .http_meaning import describe_request, outcome_of_status
+from .http_repeats import read_key_of_body, read_values_of_reply, repeat_of_grpc_method, watch_request
 from .stream import MAX_HEAD_BYTES, ByteStream, Content, Reading, Unreadable
 from .traits import ProtocolTraits
 
@@ -145,10 +146,13 @@ class Http2Parser(Parser):
                 del self._exchanges[frame.stream_id]
                 self._calls.cancel(exchange.call, is_by_caller=is_caller)
             elif "END_STREAM" in frame.flags and is_caller:
+                read_key_of_body(exchange.call)
                 self._calls.end_request(exchange.call)
             elif "END_STREAM" in frame.flags:
                 del self._exchanges[frame.stream_id]
+                read_values_of_reply(exchange.call, is_grpc=exchange.is_grpc)
                 self._calls.end_reply(exchange.call, exchange.outcome)
+                exchange.call.request.sample = exchange.call.reply.sample = None
                 self._answered[frame.stream_id] = exchange.call
                 if len(self._answered) > _MAX_ANSWERED:
                     del self._answered[next(iter(self._answered))]
@@ -190,17 +194,21 @@ class Http2Parser(Parser):
                 is_setup and path.endswith(b"/Watch"),
                 is_setup,
                 is_effect_unknown=not is_setup,
+                repeat="" if is_setup else repeat_of_grpc_method(path.decode()),
             )
         else:
             request = describe_request(method, path, headers)
         call = self._calls.begin_request(request)
         call.request.add_to_digest(b"%s %s " % (method, path))
+        watch_request(call, method, path, headers)
         self._exchanges[stream_id] = _Exchange(call, is_grpc, _GRPC_UNKNOWN if is_grpc else BROKEN_OFF)
 
     def _on_reply_headers(self, stream_id: int, headers: dict[bytes, bytes]) -> None:
         if not (exchange := self._exchanges.get(stream_id)):
             return
         status = headers.get(b":status", b"")
+        if b"content-encoding" in headers:
+            exchange.call.reply.sample = None
         if exchange.is_grpc and b"grpc-status" in headers:
             exchange.outcome = _GRPC_OUTCOMES.get(headers[b"grpc-status"], _GRPC_UNKNOWN)
         elif exchange.is_grpc and status == b"200":

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from .conversation import Outcome, Request
+from .http_repeats import repeat_of_request
 from .kinds import mask_path
 
 _SAFE_METHODS = frozenset(
@@ -15,9 +16,11 @@ _SAFE_METHODS = frozenset(
 def describe_request(method: bytes, target: bytes, headers: Mapping[bytes, bytes]) -> Request:
     if method == b"CONNECT":
         return Request("CONNECT", is_setup=True)
+    path, is_write = mask_path(target.decode("latin-1")), method not in _SAFE_METHODS
     return Request(
-        f"{method.decode()} {mask_path(target.decode('latin-1'))}",
-        is_write=method not in _SAFE_METHODS,
+        f"{method.decode()} {path}",
+        is_write=is_write,
+        repeat=repeat_of_request(method, path) if is_write else "",
         is_blocking=headers.get(b"accept", b"").startswith(b"text/event-stream"),
     )
 

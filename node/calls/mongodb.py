@@ -9,9 +9,16 @@ import struct
 from typing import NamedTuple
 
 from ..model.call_protocols import CallProtocol
-from .bson import Document, peek_length, read_document
+from .bson import Document, Value, peek_length, read_document
 from .conversation import Call, Conversation, Parser
-from .mongodb_commands import MEANINGFUL_FIELDS, VARYING_FIELDS, Transactions, outcome_of_reply
+from .mongodb_commands import (
+    MEANINGFUL_FIELDS,
+    VARYING_FIELDS,
+    Transactions,
+    has_changed_nothing,
+    outcome_of_reply,
+    retry_key_of,
+)
 from .stream import ByteStream, Content, Reading, Unreadable
 from .traits import ProtocolTraits
 
@@ -77,7 +84,9 @@ class MongodbParser(Parser):
             header = yield from _read_header(stream, _OP_QUERY)
             command = yield from _read_message(stream, header)
             request = self._transactions.describe(command)
-            call = self._calls.add_whole_request(request, command.content)
+            call = self._calls.begin_request(request, command.content)
+            call.retry_key = retry_key_of(command)
+            self._calls.end_request(call)
             if header.has_more_to_come:  # a write with w=0, which succeeds for its caller at once
                 self._calls.end_reply(call)
             else:
@@ -91,7 +100,7 @@ class MongodbParser(Parser):
                 self._calls.begin_reply(waiting.call)
             reply = yield from _read_message(stream, header)
             if waiting:
-                waiting.call.reply = reply.content
+                waiting.call.reply, waiting.call.is_reply_empty = reply.content, has_changed_nothing(reply)
                 self._calls.end_reply(waiting.call, outcome_of_reply(reply))
                 is_streaming_data = header.has_more_to_come and not waiting.is_setup
             elif is_streaming_data:
@@ -141,7 +150,7 @@ def _skip_to_command(stream: ByteStream) -> Reading[int]:
 
 
 def _read_sections(stream: ByteStream, missing: int) -> Reading[Document]:
-    body, sequences = None, Content()
+    body, sequences = None, Content(sample=bytearray())
     while missing > 0:
         kind = yield from stream.take(1)
         size = yield from peek_length(stream)
@@ -155,6 +164,10 @@ def _read_sections(stream: ByteStream, missing: int) -> Reading[Document]:
     if body is None:
         raise Unreadable("a message has no body")
     body.content.include(sequences)
+    if sample := sequences.sample:  # the only sequence of an update has its changes
+        body.fields.setdefault(
+            b"updates", Value(head=bytes(sample), is_cut_short=sequences.size > len(sample))
+        )
     return body
 
 

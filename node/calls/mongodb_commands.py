@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import re
+import zlib
 from dataclasses import dataclass, field
 
+from ..model.call_protocols import Repeat
 from .bson import Document
 from .conversation import OK, Outcome, Request
 from .kinds import name_with_table
@@ -17,8 +19,8 @@ def _names(text: str) -> frozenset[bytes]:
 
 MAX_TRANSACTIONS = 256
 MEANINGFUL_FIELDS = _names("""
-    autocommit code collection lsid maxAwaitTimeMS maxTimeMS nErrors ok pipeline txnNumber writeConcernError
-    writeErrors
+    autocommit code collection lastErrorObject lsid maxAwaitTimeMS maxTimeMS n nErrors nModified ok pipeline
+    txnNumber update updates upserted writeConcernError writeErrors
 """)
 VARYING_FIELDS = _names("""
     $clusterTime $configServerState $configTime $gleStats $topologyTime electionId lastCommittedOpTime lsid
@@ -42,6 +44,10 @@ _WRITES = _names("""
 """)
 _COMMAND = re.compile(rb"[A-Za-z_]\w{0,63}")
 _WRITING_STAGE = re.compile(rb"[\x02\x03]\$(out|merge)\0")
+_ADDING_OPERATOR = re.compile(rb"\x03\$(inc|mul|push|pop)\0")
+_UPDATE_PIPELINE = re.compile(rb"\x04u\0")
+_NO_DOCUMENT = b"\x10n\0\0\0\0\0"
+_ARRAY = 0x04
 _NESTED_CODE = re.compile(rb"\x10code\0(.{4})", re.DOTALL)
 _OWN_TROUBLE = frozenset({
     1, 8, 146, 14031,  # internal errors, the memory and the disk
@@ -66,12 +72,44 @@ def describe_command(document: Document) -> Request:
     if command == b"aggregate":
         pipeline = document.get(b"pipeline")
         if _WRITING_STAGE.search(pipeline.head):
-            return Request(kind, is_write=True)
+            return Request(kind, is_write=True, repeat="unknown")
         return Request(kind, is_write=pipeline.is_cut_short, is_effect_unknown=pipeline.is_cut_short)
     if command in _READS or command in _WRITES:
-        return Request(kind, is_write=command in _WRITES)
+        is_write = command in _WRITES
+        return Request(kind, is_write=is_write, repeat=_repeat_of(command, document) if is_write else "")
     # The value of an unknown command may be a user's data rather than a collection.
-    return Request(verb, is_write=True, is_effect_unknown=True)
+    return Request(verb, is_write=True, is_effect_unknown=True, repeat="unknown")
+
+
+def _repeat_of(command: bytes, document: Document) -> Repeat:
+    """Say what a write does if it is executed again."""
+    if command == b"insert":
+        return "adds"
+    if command == b"bulkwrite":
+        return "unknown"
+    if command not in (b"update", b"findandmodify"):
+        return "same"
+    change = document.get(b"updates" if command == b"update" else b"update")
+    if _ADDING_OPERATOR.search(change.head):
+        return "adds"
+    is_pipeline = _UPDATE_PIPELINE.search(change.head) if command == b"update" else change.type_code == _ARRAY
+    return "unknown" if is_pipeline or change.is_cut_short else "same"
+
+
+def retry_key_of(document: Document) -> int:
+    """Return a checksum of the session and number by which the server recognizes a retryable write."""
+    if b"txnNumber" not in document.fields:
+        return 0
+    return zlib.crc32(document.get(b"lsid").head + document.get(b"txnNumber").head)
+
+
+def has_changed_nothing(reply: Document) -> bool:
+    """Return whether the reply to a write reports no changed document."""
+    if b"nModified" in reply.fields:
+        return not reply.get(b"nModified").number and b"upserted" not in reply.fields
+    if b"n" in reply.fields:
+        return not reply.get(b"n").number
+    return _NO_DOCUMENT in reply.get(b"lastErrorObject").head
 
 
 def outcome_of_reply(document: Document) -> Outcome:
@@ -115,10 +153,10 @@ class Transactions:
         transaction = document.get(b"lsid").head[:128] + document.get(b"txnNumber").head[:8]
         if request.kind != "commitTransaction":
             self._add_write(transaction, request, document.content)
-            return Request(request.kind)
+            return Request(request.kind, repeat=request.repeat)
         if writes := self._writes.get(transaction):
             document.content.add_to_digest(writes.content.digest.to_bytes(4))
-            return writes.first._replace(kind=f"commitTransaction of {writes.first.kind}")
+            return writes.first._replace(kind=f"commitTransaction of {writes.first.kind}", repeat="")
         document.content.add_to_digest(transaction)  # nothing else tells such commits apart
         return request
 

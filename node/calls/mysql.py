@@ -204,6 +204,7 @@ class MysqlParser(Parser):
                 self._calls.begin_reply(call)
             if packet.marker in (_OK, _END, _ERROR):
                 call.reply.add(packet.head)
+                call.is_reply_empty = packet.head[:2] == _OK + b"\0"  # no row is affected
             else:
                 packet = yield from _read_result_set(stream, packet.head, call.reply)
             if packet.marker == _ERROR or not packet.status_flags & _MORE_RESULTS:

@@ -58,6 +58,12 @@ _COPY_DATA, _READY, _ERROR, _NOTIFICATION = b"dZEA"
 _LAST_REPLIES = {_PARSE: b"1", _BIND: b"2", _CLOSE: b"3", _DESCRIBE: b"Tn", _EXECUTE: b"CIs"}
 """The replies that finish each message of the extended protocol. ReadyForQuery finishes all others."""
 _RESULTS = b"DCIsdV"
+_DATA_ROW = ord("D")
+_COUNT_OF_ROWS = re.compile(rb"(?P<verb>[A-Z]+)(?: 0)? (?P<count>\d+)\0")
+_EMPTY_ROWS = {b"\0\1\xff\xff\xff\xff"} | {
+    b"\0\1" + len(value).to_bytes(4) + value for value in (b"f", b"0", bytes(1), bytes(4), bytes(8))
+}
+"""The rows whose only value is NULL, false or 0, as text or binary."""
 
 
 @dataclass(slots=True)
@@ -185,7 +191,7 @@ class PostgresqlParser(Parser):
             if tag in _RESULTS and first and first.call:
                 if not first.commits_later:
                     self._calls.begin_reply(first.call)
-                yield from stream.pass_into(first.call.reply, length)
+                yield from _read_result(stream, tag, length, first.call)
             else:
                 self._on_status(tag, *(yield from stream.take_head(length)))
             if first and tag in _LAST_REPLIES.get(first.tag, b""):
@@ -230,6 +236,21 @@ def _read_header(stream: ByteStream, known_tags: bytes) -> Reading[tuple[int, in
     if header[0] not in known_tags or not 0 <= length < 2**30:
         raise Unreadable("a message is unknown")
     return header[0], length
+
+
+def _read_result(stream: ByteStream, tag: int, length: int, call: Call) -> Reading[None]:
+    """Add a row or a command's tag to a reply, and note whether the reply reports nothing."""
+    if not call.repeat or length > _MAX_NAME_BYTES:
+        yield from stream.pass_into(call.reply, length)
+        call.is_reply_empty = False
+        return
+    body = yield from stream.take(length)
+    if tag == _DATA_ROW:
+        call.is_reply_empty = call.repeat == "unknown" and not call.reply.size and body in _EMPTY_ROWS
+    elif count := _COUNT_OF_ROWS.fullmatch(body):
+        is_of_rows = count["verb"] == b"SELECT"
+        call.is_reply_empty = count["count"] == b"0" or (is_of_rows and call.is_reply_empty)
+    call.reply.add(body)
 
 
 def _split_name(data: bytes) -> tuple[bytes, bytes]:

@@ -8,7 +8,7 @@ from collections import deque
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ..model.call_protocols import CallProtocol
+from ..model.call_protocols import CallProtocol, Repeat
 from .conversation import OK, Call, Conversation, Outcome, Parser, Request
 from .redis_commands import COMMANDS, DECIDED_BY_ARGUMENTS, SUBSCRIPTIONS, describe_command
 from .redis_keys import (
@@ -18,7 +18,15 @@ from .redis_keys import (
     lifetime_of,
     may_write_other_keys,
 )
-from .stream import ByteStream, Content, Reading, Unreadable
+from .redis_repeats import (
+    COUNTS_NEW_MEMBERS,
+    SCRIPTS,
+    SETS_ITS_KEY,
+    repeat_of_command,
+    repeat_of_script,
+    skips_known_arguments,
+)
+from .stream import MAX_SAMPLE_BYTES, ByteStream, Content, Reading, Unreadable
 from .traits import ProtocolTraits
 
 REDIS_TRAITS = ProtocolTraits(
@@ -88,7 +96,10 @@ class _Transaction:
     key_digest: int = 0
     """The key of all writes so far; 0 if they have several."""
     lifetime_s: float = 0.0
+    repeat: Repeat = ""
     content: Content = field(default_factory=Content)
+    replaced: set[int] = field(default_factory=set)
+    """The first keys that it has deleted or set, so that adding to them has the same result each time."""
 
     def add_write(self, write: Request, arguments: list[str]) -> None:
         is_other_key = self.has_write and write.key_digest != self.key_digest
@@ -97,6 +108,14 @@ class _Transaction:
         )
         if write.lifetime_s or ends_lifetime(write.kind, arguments):
             self.lifetime_s = write.lifetime_s
+        if (
+            write.kind in ("DEL", "UNLINK", "SET")
+            and "NX" not in arguments
+            and len(self.replaced) < _MAX_WORDS
+        ):
+            self.replaced.add(write.key_digest)
+        repeat = "same" if write.repeat == "keyed" or write.key_digest in self.replaced else write.repeat
+        self.repeat = max(self.repeat, repeat, key=("", "same", "unknown", "adds").index)
         self.has_write = True
         self.has_known_write |= not write.is_effect_unknown
 
@@ -107,6 +126,7 @@ class _Transaction:
             is_effect_unknown=self.has_write and not self.has_known_write,
             key_digest=self.key_digest,
             lifetime_s=self.lifetime_s if self.key_digest else 0.0,
+            repeat=self.repeat,
         )
 
 
@@ -123,14 +143,16 @@ class RedisParser(Parser):
         while True:
             line = yield from stream.take_line()
             content = Content()
-            call = None
+            call, script = None, b""
             if line.startswith(b"*"):
                 words: list[_Word] = []
                 count = _parse_length(line)
                 for index in range(count):
-                    part = Content()
+                    is_script = index == 1 and _parse_command(words[0].head) == "EVAL"
+                    part = Content(sample=bytearray() if is_script else None)
                     head = yield from _read_string(stream, (yield from stream.take_line()), part)
-                    if index == 1 and _parse_command(words[0].head) == "EVAL":
+                    if part.sample is not None:
+                        script = bytes(part.sample) if part.size <= MAX_SAMPLE_BYTES else b""
                         part.size = _SCRIPT_HASH_BYTES
                     content.include(part)
                     if index < _MAX_WORDS:
@@ -145,11 +167,14 @@ class RedisParser(Parser):
                 count = len(words)
                 content.add(line.strip())
             if words:
-                self._calls.end_request(call or self._begin(words, count, content))
+                call = call or self._begin(words, count, content, script)
+                if skips_known_arguments(script):
+                    call.retry_key = content.digest
+                self._calls.end_request(call)
                 if self._transaction:
                     self._transaction.content.include(content)
 
-    def _begin(self, words: list[_Word], count: int, content: Content) -> Call:
+    def _begin(self, words: list[_Word], count: int, content: Content, script: bytes = b"") -> Call:
         command = _parse_command(words[0].head)
         arguments = [word.head.upper().decode("latin-1") for word in words[1:_MAX_WORDS]]
         if command in ("SYNC", "PSYNC", "MONITOR") or [command, *arguments[:1]] == ["CLIENT", "REPLY"]:
@@ -158,6 +183,12 @@ class RedisParser(Parser):
         if (key := find_first_key(command, arguments)) is not None:
             request = request._replace(
                 key_digest=words[1 + key].digest, lifetime_s=lifetime_of(command, arguments)
+            )
+        if script:
+            request = request._replace(repeat=repeat_of_script(script))
+        elif request.is_write:
+            request = request._replace(
+                repeat=repeat_of_command(command, is_effect_unknown=request.is_effect_unknown)
             )
         if command == "MULTI":
             self._transaction = self._transaction or _Transaction()
@@ -172,6 +203,8 @@ class RedisParser(Parser):
                 self._transaction.add_write(request, arguments)
             request = Request(command, is_setup=request.is_setup, key_digest=request.key_digest)
         call = self._calls.begin_request(request, content)
+        if command in SETS_ITS_KEY:
+            call.retry_key = request.key_digest
         self._waiting.append(_Waiting(call, command, count - 1))
         return call
 
@@ -197,6 +230,7 @@ class RedisParser(Parser):
                 self._are_arrays_pushed |= marker == b"*" and topic in _MESSAGES
                 self._calls.push(content)
             else:
+                first.call.is_reply_empty = _reports_nothing(first.command, words)
                 self._answer(content, _outcome(first.command, marker, words))
 
     def _confirm(self, command: str, content: Content) -> None:
@@ -222,6 +256,13 @@ def _outcome(command: str, marker: bytes, words: list[bytes]) -> Outcome:
     if command == "EXEC" and (marker == b"_" or words == [b"*-1"]):
         return Outcome("refused")  # a watched key has changed, so nothing was executed
     return OK
+
+
+def _reports_nothing(command: str, words: list[bytes]) -> bool:
+    """Return whether a reply is nil, or a 0 that cannot be the new value of a counter."""
+    if words == [b"0"]:
+        return command in COUNTS_NEW_MEMBERS | SCRIPTS or command in ("SETNX", "LPUSHX", "RPUSHX")
+    return words in ([], [b""], [b"*-1"])
 
 
 def _parse_command(word: bytes) -> str:

@@ -7,8 +7,10 @@ from collections.abc import Iterator
 from enum import Enum, auto
 from typing import NamedTuple
 
+from ..model.call_protocols import Repeat
 from .kinds import name_with_table
 from .sql_functions import OPERATOR, QUERY_VERBS, find_unknown_function, word_set
+from .sql_repeats import repeat_of_change
 
 
 class Effect(Enum):
@@ -32,6 +34,8 @@ class Statement(NamedTuple):
     is_blocking: bool = False
     awaits_rows: bool = False
     """Whether the caller sends rows afterwards, as with COPY FROM STDIN."""
+    repeat: Repeat = "unknown"
+    """What it does if it is executed again, should it write."""
 
 
 PING = Statement("PING", Effect.SETUP)
@@ -48,9 +52,11 @@ _BEFORE_TABLE = word_set(
 _EXPLAINS = word_set("EXPLAIN DESCRIBE DESC ANALYZE")
 _EVALUATES = word_set("SELECT VALUES WITH DO SET COPY DECLARE")
 _CHANGES_NOTHING = (Effect.READ, Effect.SETUP)
-_SIGNS = (OPERATOR, "::")
+_OPERATORS = frozenset("-+*/<>=~!%^&|[:")
+_SIGNS = _OPERATORS | {"::"}
+_BEFORE_VERB = _SIGNS | {"("}
 _WAITS_FOR_LOCK = word_set("PG_ADVISORY_LOCK PG_ADVISORY_XACT_LOCK GET_LOCK")
-_NAME_OR_SIGN = r"[^\W\d][\w$]*+|[();.,]|::|(?P<operator>[-+*/<>=~!%^&|\[:])"
+_NAME_OR_SIGN = r"[^\W\d][\w$]*+|[();.,]|::|[-+*/<>=~!%^&|\[:]"
 _POSTGRESQL_TOKEN = re.compile(
     r"(?P<comment>--[^\n]*+)|(?P<nested>/\*)"
     r"|(?P<value>[eE]'(?:[^'\\]++|\\.|'')*+'?|'[^']*+'?|(?P<tag>\$(?:[^\W\d]\w{0,63})?\$).*?(?:(?P=tag)|\Z)"
@@ -72,7 +78,7 @@ def parse_statements(sql: bytes, *, is_mysql: bool, is_cut_short: bool = False) 
     for token in _tokenize(sql.decode(errors="replace"), _MYSQL_TOKEN if is_mysql else _POSTGRESQL_TOKEN):
         if token == ";":  # noqa: S105 - not a password
             groups.append([])
-        elif groups[-1] or token not in ("(", *_SIGNS):
+        elif groups[-1] or token not in _BEFORE_VERB:
             groups[-1].append(token)
     if not is_cut_short:
         return [_Tokens(group, is_mysql).describe() for group in groups if group] or [PING]
@@ -84,7 +90,7 @@ def parse_statements(sql: bytes, *, is_mysql: bool, is_cut_short: bool = False) 
 
 
 def _tokenize(text: str, pattern: re.Pattern[str]) -> Iterator[str]:
-    """Yield names and punctuation, with "?" for each value and one sign for all operators."""
+    """Yield names, punctuation and operators, with "?" for each value."""
     position = 0
     while found := pattern.search(text, position):
         position = found.end()
@@ -92,8 +98,6 @@ def _tokenize(text: str, pattern: re.Pattern[str]) -> Iterator[str]:
             yield found[0]
         elif found.lastgroup == "value":
             yield "?"
-        elif found.lastgroup == "operator":
-            yield OPERATOR
         elif found.lastgroup == "nested":
             position = _end_of_nested_comment(text, position)
 
@@ -130,7 +134,11 @@ class _Tokens:
         statement = self.describe()
         is_filter = statement.kind.startswith("SELECT") and self._find_outside_brackets("WHERE")
         is_hidden = statement.effect in _CHANGES_NOTHING and not is_filter
+        statement = statement._replace(repeat="unknown")
         return statement._replace(effect=Effect.UNKNOWN) if is_hidden else statement
+
+    def _with_one_operator(self) -> list[str]:
+        return [OPERATOR if token in _OPERATORS else token for token in self._with_signs]
 
     def _tokens_from(self, start: int) -> _Tokens:
         positions = [index for index, token in enumerate(self._with_signs) if token not in _SIGNS]
@@ -150,9 +158,9 @@ class _Tokens:
         """Describe a statement that does not wrap another one."""
         statement = self._describe_by_verb()
         may_hide_write = statement.effect in _CHANGES_NOTHING and self._words[0] in _EVALUATES
-        if may_hide_write and (function := find_unknown_function(self._with_signs)):
+        if may_hide_write and (function := find_unknown_function(self._with_one_operator())):
             kind = _kind_of("SELECT", function) if statement.kind == "SELECT" else statement.kind
-            return statement._replace(kind=kind, effect=Effect.UNKNOWN)
+            return statement._replace(kind=kind, effect=Effect.UNKNOWN, repeat="unknown")
         return statement
 
     def _describe_by_verb(self) -> Statement:
@@ -161,11 +169,14 @@ class _Tokens:
         if verb == "SELECT":
             return self._describe_select()
         if verb in _CHANGES_ROWS or verb == "CALL":
-            return Statement(self._name(verb, start + 1), Effect.WRITE)
+            # After WITH, the count of rows in the reply may be that of another part.
+            repeat = "unknown" if start else repeat_of_change(self._with_signs)
+            return Statement(self._name(verb, start + 1), Effect.WRITE, repeat=repeat)
         if verb in _CHANGES_SCHEMA:
             table = 1 if verb == "TRUNCATE" else self._find_outside_brackets("TABLE")
             commits = self._is_mysql and self._words[1] != "TEMPORARY"
-            return Statement(self._name(verb, table), Effect.COMMITTING_WRITE if commits else Effect.WRITE)
+            effect = Effect.COMMITTING_WRITE if commits else Effect.WRITE
+            return Statement(self._name(verb, table), effect, repeat="same")
         if verb == "COPY":
             source = self._find_outside_brackets("FROM")
             awaits_rows = bool(source) and self._words[source + 1] == "STDIN"
@@ -173,7 +184,8 @@ class _Tokens:
             return Statement(self._name(verb, 1), Effect.WRITE if writes else Effect.READ, False, awaits_rows)
         if verb in ("LOAD", "NOTIFY", "DO"):
             effect = Effect.SETUP if verb == "DO" and self._is_mysql else Effect.WRITE
-            return Statement(self._name(verb, self._find_outside_brackets("TABLE")), effect)
+            kind = self._name(verb, self._find_outside_brackets("TABLE"))
+            return Statement(kind, effect, repeat="same" if verb == "NOTIFY" else "unknown")
         return self._describe_control(verb)
 
     def _describe_control(self, verb: str) -> Statement:
@@ -198,7 +210,7 @@ class _Tokens:
             return Statement(self._name("CREATE", target), Effect.WRITE)
         effect = Effect.WRITE if "PG_NOTIFY" in self._words else Effect.READ
         is_blocking = not _WAITS_FOR_LOCK.isdisjoint(self._words)
-        return Statement(self._name("SELECT", self._find_source()), effect, is_blocking)
+        return Statement(self._name("SELECT", self._find_source()), effect, is_blocking, repeat="same")
 
     def _find_verb(self) -> int:
         """Return the position of the verb. After WITH, a verb that writes counts before SELECT."""

@@ -70,9 +70,13 @@ class Transaction:
         A commit adds its writes to `content`, so that only commits of equal writes look like retries.
         """
         requests = [self._follow(statement, content) for statement in statements]
-        return min(
+        telling = min(
             requests, key=lambda request: (not request.is_write, request.is_effect_unknown, request.is_setup)
         )
+        repeats = {request.repeat for request in requests if request.repeat}
+        if len(repeats) > 1:  # such as a DELETE and an INSERT, which may together replace a row
+            return telling._replace(repeat="unknown" if repeats & {"adds", "unknown"} else "keyed")
+        return telling._replace(repeat=next(iter(repeats), ""))
 
     def add_rows(self, content: Content) -> None:
         """Count data that follows its statement among the writes."""
@@ -85,10 +89,10 @@ class Transaction:
             case Effect.WRITE if self._is_open or not self.is_autocommit:
                 self._first_write = self._first_write or statement.kind
                 self._writes.add_to_digest(content.digest.to_bytes(4))
-                return Request(statement.kind)
+                return Request(statement.kind, repeat=statement.repeat)
             case Effect.WRITE | Effect.COMMITTING_WRITE:
                 self.correct(is_open=False)
-                return Request(statement.kind, is_write=True)
+                return Request(statement.kind, is_write=True, repeat=statement.repeat)
             case Effect.UNKNOWN | Effect.UNKNOWN_COMMIT:
                 return self._follow_unknown(statement, content)
             case Effect.COMMIT:
@@ -102,7 +106,7 @@ class Transaction:
         return Request(statement.kind, is_setup=True)
 
     def _follow_unknown(self, statement: Statement, content: Content) -> Request:
-        request = Request(statement.kind, is_blocking=statement.is_blocking)
+        request = Request(statement.kind, is_blocking=statement.is_blocking, repeat="unknown")
         if statement.effect is Effect.UNKNOWN_COMMIT or (self.is_autocommit and not self._is_open):
             return request._replace(is_write=True, is_effect_unknown=True)
         self._first_unknown = self._first_unknown or statement.kind

@@ -9,6 +9,7 @@ from typing import TypeAlias, TypeVar
 
 MAX_HEAD_BYTES = 65536
 """The most that is kept of one line, header block or message. Bodies only pass through."""
+MAX_SAMPLE_BYTES = 4096
 
 _Result = TypeVar("_Result")
 Reading: TypeAlias = Generator[None, None, _Result]
@@ -28,8 +29,12 @@ class Content:
 
     size: int = 0
     digest: int = 0
+    sample: bytearray | None = None
+    """If it is set, it receives the first bytes. They never leave the parser."""
 
     def add(self, data: bytes) -> None:
+        if self.sample is not None and len(self.sample) < MAX_SAMPLE_BYTES:
+            self.sample += data[: MAX_SAMPLE_BYTES - len(self.sample)]
         self.size += len(data)
         self.digest = zlib.crc32(data, self.digest)
 

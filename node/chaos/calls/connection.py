@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from ...calls.events import CallEvent, ReplyEnded, RequestBegan
+from ...calls.events import CallEvent, ReplyBegan, ReplyEnded, RequestBegan
 from ...calls.opaque import PAUSE_S
 from ...calls.reader import ConnectionReader
 from ...wire import ipv4, tcp
@@ -18,11 +18,13 @@ from .choice import CallChooser
 from .link import Link
 from .marks import CallMarks
 from .relay import RelayEnd
-from .reports import Closed
+from .reports import Closed, Withheld
 from .stream import Stream
 
 LINGER_S = 2.0
 """For how long the relay still answers the segments of a connection that has ended."""
+REST_OF_REPLY_S = 0.25
+"""For how long a reply that is to be lost can still end, so that the log learns what the callee has done."""
 _MTU_MAX, _HEADER_BYTES = 1280, 60
 """The relay's packets fit any path that can carry IPv6."""
 
@@ -152,6 +154,9 @@ class FollowedConnection:
             )
         if self.relay is not None:
             (self._waiting_requests if stream is self._requests else self._waiting_replies).append(piece)
+            for event in piece.events:
+                if isinstance(event, ReplyEnded):
+                    self.link.report(Withheld(self.link.number, piece.at, event))
             return
         stream.sent = stream.released = piece.end
         if stream is self._replies:
@@ -171,7 +176,11 @@ class FollowedConnection:
         if caller.is_stuck(now) or callee.is_stuck(now):
             self.abort(now)
         due = self._release_requests(callee, now)
-        self._release_replies(now)
+        rest_due = self._end_of_wait_for_rest()
+        if now < rest_due:
+            due = min(due, rest_due)
+        else:
+            self._release_replies(now)
         caller.flush(now)
         callee.flush(now)
         self.wakes_at = min(due, caller.resend_at, callee.resend_at)
@@ -217,6 +226,18 @@ class FollowedConnection:
                 stream.received, now, [fault] if kind.keeps_caller_waiting else [], closing=tcp.RST
             )
         self._waiting_replies.append(piece)
+
+    def _end_of_wait_for_rest(self) -> float:
+        """Return until when the next reply is left waiting, if it is to be lost and has not ended yet."""
+        waiting = self._waiting_replies
+        if not waiting or not any(isinstance(event, ReplyBegan) for event in waiting[0].events):
+            return -math.inf
+        kinds = [fault.kind for fault in waiting[0].faults]
+        is_lost = any(kind.action is CallAction.LOSE_REPLY and not kind.cuts_reply for kind in kinds)
+        has_ended = any(
+            piece.closing or any(isinstance(event, ReplyEnded) for event in piece.events) for piece in waiting
+        )
+        return waiting[0].at + REST_OF_REPLY_S if is_lost and not has_ended else -math.inf
 
     def _release_replies(self, now: float) -> None:
         waiting, stream = self._waiting_replies, self._replies

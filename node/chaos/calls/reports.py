@@ -6,7 +6,7 @@ from typing import Any, TypeAlias, get_args
 
 import msgspec
 
-from ...calls.events import CallEvent
+from ...calls.events import CallEvent, ReplyEnded
 from ...model.call_protocols import CallProtocol
 
 _EVENT_TYPES: tuple[Any, ...] = get_args(CallEvent)
@@ -69,6 +69,12 @@ class Hit(_Report, frozen=True):
     fault: str
 
 
+class Withheld(_Report, frozen=True):
+    """The callee has answered a call, but a fault may keep that from the caller."""
+
+    reply: ReplyEnded
+
+
 class Closed(_Report, frozen=True):
     """One end sends no more data."""
 
@@ -83,4 +89,4 @@ class Missed(_Report, frozen=True):
     """The node has lost track of a connection."""
 
 
-Report: TypeAlias = Opened | Identified | Carried | Read | Hit | Closed | Forgotten | Missed
+Report: TypeAlias = Opened | Identified | Carried | Read | Hit | Closed | Forgotten | Missed | Withheld

@@ -109,6 +109,8 @@ class CallLog:
                     connection.callee, connection.callee_container = self._services[callee], callee
             case reports.Hit() if report.call in followed.calls:
                 followed.calls[report.call].fault = report.fault
+            case reports.Withheld() if report.reply.number in followed.calls:
+                followed.calls[report.reply.number].reply = report.reply
             case reports.Closed():
                 followed.close(at, is_by_caller=report.is_by_caller)
             case reports.Forgotten() | reports.Missed():
@@ -174,7 +176,7 @@ class CallLog:
         if isinstance(event, events.RequestBegan):
             call = calls[event.number] = Call(connection=followed.connection, kind=event.kind, began=at)
             call.is_write, call.is_blocking, call.is_setup = event.is_write, event.is_blocking, event.is_setup
-            call.is_effect_unknown = event.is_effect_unknown
+            call.is_effect_unknown, call.repeat = event.is_effect_unknown, event.repeat
             call.key_digest, call.lifetime_s = event.key_digest, event.lifetime_s
             followed.latest = event.number, call
             self.add_call(call)
@@ -196,13 +198,16 @@ class CallLog:
 
 def _update_call(call: Call, event: events.CallEvent, at: float) -> None:
     match event:
-        case events.RequestEnded() | events.RequestGrew():
+        case events.RequestEnded():
+            call.request_size, call.request_digest, call.retry_key = event.size, event.digest, event.retry_key
+        case events.RequestGrew():
             call.request_size, call.request_digest = event.size, event.digest
         case events.ReplyBegan():
             call.answered = at
             if _was_half_closed(call, at):
                 call.outcome, call.ended = "pending", None
         case events.ReplyEnded():
+            call.reply = event
             call.status, call.reply_size, call.reply_digest = event.status, event.size, event.digest
             if call.outcome not in ("abandoned", "broken"):
                 call.outcome, call.ended = event.reply_class, at

@@ -10,9 +10,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Literal, NamedTuple, TypeAlias
 
+from shoal.node.calls.events import ReplyEnded
 from shoal.node.calls.protocols import traits_of
 from shoal.node.calls.traits import ProtocolTraits
-from shoal.node.model.call_protocols import CallProtocol, ReplyClass
+from shoal.node.model.call_protocols import CallProtocol, Repeat, ReplyClass
 
 CallOutcome: TypeAlias = ReplyClass | Literal["pending", "abandoned", "broken"]
 """With "abandoned", the caller has closed the connection or cancelled the call before any reply. With
@@ -73,6 +74,8 @@ class Call:
     is_effect_unknown: bool = False
     key_digest: int = 0
     lifetime_s: float = 0.0
+    repeat: Repeat = ""
+    retry_key: int = 0
     outcome: CallOutcome = "pending"
     ended: float | None = None
     """When the outcome stopped being "pending"."""
@@ -83,6 +86,8 @@ class Call:
     request_digest: int = 0
     reply_size: int = 0
     reply_digest: int = 0
+    reply: ReplyEnded | None = None
+    """What the callee has answered, even if a fault has kept that from the caller."""
     fault: str = ""
     """The id of the fault step that has hit this call."""
 

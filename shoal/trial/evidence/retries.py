@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from shoal.cluster.calls.entries import Call, has_size_like, is_work, link_of, verb_of
 from shoal.node.calls.kinds import matches_kind
+from shoal.trial.evidence.answers import declined_requests
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.evidence.tree import CallTree
@@ -108,6 +109,24 @@ def has_definite_answer(retry: Retry, run: UserTestsResult, usual: UsualCalls) -
     if any(verb_of(call.kind) in call.traits.idempotent_verbs for call in (retry.first, *unusual)):
         return False  # a repetition may get another answer (RFC 9110 section 9.2.2)
     return any(request.outcome == "refused" for request in unusual)  # 200 in place of 201 says "done already"
+
+
+def may_be_rollback(retry: Retry, run: UserTestsResult, usual: UsualCalls) -> bool:
+    """Return whether the second of two writes of one kind may undo earlier work, and repeat nothing."""
+    first, second = retry
+    if not first.kind:
+        return False
+    hits = [call for call in run.calls if call.fault and is_work(call)]
+    has_given_up = bool(hits) and find_retry(hits[0], run.tree, usual) is None
+    is_declined = not set(declined_requests(run, usual)).isdisjoint(run.requests_around(second))
+    if first.request_digest != second.request_digest:
+        return is_declined or has_given_up
+    restores_value = first.repeat in ("same", "keyed") and any(
+        first.began < call.began < second.began and call.request_digest != first.request_digest
+        for call in run.calls
+        if usual.key_of(call) == usual.key_of(first) and call.key_digest == first.key_digest
+    )
+    return restores_value and (is_declined or has_given_up)
 
 
 def count_attempts(hit: Call, tree: CallTree, usual: UsualCalls) -> Attempts:

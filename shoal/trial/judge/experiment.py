@@ -27,6 +27,7 @@ from shoal.trial.judge.conclusions import (
     RowFields,
     Undecided,
 )
+from shoal.trial.judge.doubled_writes import find_doubled_writes, judge_doubled_write
 from shoal.trial.judge.harm import find_harm
 from shoal.trial.judge.unexplained import is_explained, open_questions
 from shoal.trial.result import TESTS, Effect, ExperimentResultRow
@@ -53,7 +54,7 @@ def judge_experiment(case: Case) -> Judgement:
 
 
 def _enforce_explanations(judgement: Judgement, case: Case) -> None:
-    """Keep an experiment from passing with harm that no finding explains. This rule comes last."""
+    """Keep an experiment from passing with harm that no finding explains. These rules come last."""
     harms = list(find_harm(case))
     for confirmed in confirm_causes(harms, case):
         _add_conclusion(judgement, confirmed, case)
@@ -61,6 +62,11 @@ def _enforce_explanations(judgement: Judgement, case: Case) -> None:
     remarks = [*(undecided.reason for undecided in judgement.undecided), *judgement.row.reasons]
     for question in open_questions(unexplained, remarks, case):
         _add_conclusion(judgement, question, case)
+    # Where the tests have objected, a control tells more than the calls do.
+    objected = {harm.run.began for harm in unexplained}
+    for doubled in find_doubled_writes(case):
+        if doubled.run.began not in objected:
+            _add_conclusion(judgement, judge_doubled_write(doubled, case), case)
 
 
 def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclusion]:

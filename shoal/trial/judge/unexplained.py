@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
 from shoal.scenario.schema.saved_finding import ERROR_KINDS
+from shoal.trial.evidence.answers import declined_requests
 from shoal.trial.evidence.runs import describe_failure
 from shoal.trial.findings import TryFinding, Unexplained
 from shoal.trial.judge.breakage import describe_breakage, is_leftover, symptom_of
@@ -119,21 +120,38 @@ def _names_place(harm: Harm, case: Case, found: TryFinding) -> bool:
 
 def _wrong_data(harm: Harm, case: Case) -> tuple[str, str]:
     """Return the id and the summary of a failed run whose answers have shown no error."""
-    summary = f"After {case.describe_event()}, no request got an error, but {describe_failure(harm.run)}."
+    summary = f"After {case.describe_event()}, {_describe_answers(harm, case)} {describe_failure(harm.run)}."
     if harm.missing:
         site = harm.missing[0].site
         summary += (
             f" The usual {site.kind or 'write'} from {site.link.caller} to {site.link.callee} never came."
         )
     elif harm.repeated:
-        call = harm.repeated.first
-        summary += f" {call.callee} got {case.usual.kind_of(call) or 'a write'} of {call.caller} twice."
+        call, again = harm.repeated
+        how_often = "twice" if call.request_digest == again.request_digest else "more often than usual"
+        summary += f" {call.callee} got {case.usual.kind_of(call) or 'a write'} of {call.caller} {how_often}."
     if not harm.sites:
         experiment = case.experiment
         service, callee = experiment.caller or experiment.service, experiment.caller and experiment.service
         return finding_id(UNEXPLAINED, service, callee, place=[harm.effect]), summary
     site = harm.sites[-1]  # of several sites that a fault has hit, the last is also tried alone
     return finding_id(UNEXPLAINED, *site.link, site.kind, [*place_of(site), harm.effect]), summary
+
+
+def _describe_answers(harm: Harm, case: Case) -> str:
+    """Say what the tests were told, up to the word that leads over to their failure."""
+    run, usual = harm.run, case.usual
+    refused = [request for request in run.requests if request.outcome == "refused"]
+    unusual = [request for request in refused if not usual.is_usual_answer(request)]
+    if request := next(iter(unusual + declined_requests(run, usual)), None):
+        return (
+            f"{usual.kind_of(request) or 'a request'} was answered with {request.status or 'a refusal'}, and"
+        )
+    if not all(map(usual.is_usual_answer, run.requests)) or refused:
+        return "the last attempt of each request got an answer, but"
+    if not all(request.kind for request in run.requests):
+        return "each request got an answer, which Shoal cannot read, but"
+    return "no request got an error, but"
 
 
 def _lasting_failure(harm: Harm, case: Case) -> tuple[str, str]:
