@@ -230,7 +230,7 @@ class RedisParser(Parser):
                 self._are_arrays_pushed |= marker == b"*" and topic in _MESSAGES
                 self._calls.push(content)
             else:
-                first.call.is_reply_empty = _reports_nothing(first.command, words)
+                first.call.is_reply_empty = _reports_nothing(first, words)
                 self._answer(content, _outcome(first.command, marker, words))
 
     def _confirm(self, command: str, content: Content) -> None:
@@ -258,8 +258,11 @@ def _outcome(command: str, marker: bytes, words: list[bytes]) -> Outcome:
     return OK
 
 
-def _reports_nothing(command: str, words: list[bytes]) -> bool:
+def _reports_nothing(asked: _Waiting, words: list[bytes]) -> bool:
     """Return whether a reply is nil, or a 0 that cannot be the new value of a counter."""
+    command = asked.command
+    if command in SCRIPTS and asked.call.repeat == "adds":  # it has no condition, whatever it returns
+        return False
     if words == [b"0"]:
         return command in COUNTS_NEW_MEMBERS | SCRIPTS or command in ("SETNX", "LPUSHX", "RPUSHX")
     return words in ([], [b""], [b"*-1"])

@@ -168,6 +168,8 @@ class Finding:
     """If a program has exited by itself: the digest of its exit code and its error report."""
     names: tuple[BugName, ...] = field(default=(), compare=False)
     """The bug that it shows, followed by others that can look the same. Accepting any of them accepts it."""
+    given_id: str = field(default="", compare=False)
+    """The id that `shoal try` has given it, if a saved finding has shown it again."""
 
     @property
     def harm_seen_at(self) -> float:

@@ -57,6 +57,9 @@ def consequence_and_id_lines(result: Result, shown: Verdict) -> Iterator[str]:
     if result.has_failed_set_up:  # accepting that would leave nothing to test
         return
     cause, *later = verdict.findings
+    if cause.given_id:  # the scenario of a finding accepts nothing
+        yield f"Its id for the option --accept of shoal try: {cause.given_id}"
+        return
     if ends_the_run(cause):  # accepting it covers what follows from it
         later = [finding for finding in later if not may_follow_from_outage(finding)]
     first, *others = dict.fromkeys(map(failure_id, [cause, *later]))

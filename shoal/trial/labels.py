@@ -13,7 +13,7 @@ DISPLAYED = {
     "away while callers start": "down when its clients start",
     "restart while nobody calls": "restart while idle",
     "drop everything": "drop all packets",
-    "lose host": "power failure of its host",
+    "lose host": "loss of its host",
 }
 _LABEL = re.compile(rf'(?:^|(?<=: ))(?:{"|".join(DISPLAYED)})(?=$|[:"])')
 

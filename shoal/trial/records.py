@@ -9,6 +9,7 @@ from typing import NamedTuple, TypeAlias, TypeVar
 from shoal.cluster.calls.entries import Call, Link
 from shoal.judge.verdict import Line
 from shoal.scenario.automatic.comeback import ComebackCheck
+from shoal.trial.evidence.background import PeriodicCallEnded
 from shoal.trial.evidence.breakage import Symptoms
 from shoal.trial.evidence.expected_writes import Faults
 from shoal.trial.evidence.hidden_errors import ErrorHidden
@@ -242,8 +243,6 @@ class Waited:
     is_still_waiting: bool = False
     shortened_to_s: float = 0.0
     """How long Shoal has watched the wait, if a further copy has already watched it for `--outage`."""
-    has_retried_unseen: bool = False
-    """Whether it has repeated the write only after the tests had given up."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -324,6 +323,7 @@ Observation: TypeAlias = (
     | ProgramsSeen
     | Recovery
     | SilentCallers
+    | PeriodicCallEnded
     | TestsAway
     | Breakage
     | FollowUps

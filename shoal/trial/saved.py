@@ -131,15 +131,17 @@ def _is_label_of(method: Method, fault: str) -> bool:
     return fault.startswith(prefix) and fault.endswith(suffix) if has_call else fault == prefix
 
 
-def confirmations(finding: SavedFinding, result: TryCommandResult) -> list[str]:
-    """Return a description of each result that confirms a saved finding."""
+def confirmations(finding: SavedFinding, result: TryCommandResult) -> list[tuple[str, str]]:
+    """Return the id, or "" without one, and a description of each result that confirms a saved finding."""
     if finding.kind == ANY_FAILURE:
-        return [f"{for_display(row.name)}: {'; '.join(row.reasons)}" for row in result.rows if row.is_bad]
+        return [
+            ("", f"{for_display(row.name)}: {'; '.join(row.reasons)}") for row in result.rows if row.is_bad
+        ]
     kinds = next((kinds for kinds in _SAME_CAUSE if finding.kind in kinds), (finding.kind,))
     kinds += _WORSE_KINDS.get(finding.kind, ())
     services = {finding.service, TESTS} if finding.service == finding.tests_service else {finding.service}
     return [
-        " ".join([found.summary, *found.evidence, f"Remedy: {found.remedy}"])
+        (found.id, " ".join([found.summary, *found.evidence, f"Remedy: {found.remedy}"]))
         for found in result.findings
         if found.kind in kinds
         and found.service in services
@@ -151,8 +153,11 @@ def outcome_of_replay(finding: SavedFinding, result: TryCommandResult) -> CheckO
     """Return whether the application is free of a saved finding."""
     claim = Claim(f"free of {finding.kind}", finding.service)
     if confirmed := confirmations(finding, result):
+        given_id, text = confirmed[0]
         return claim.violated(
-            Finding("check", confirmed[0], result.lasted_s, subject=finding.service, cause=finding.kind)
+            Finding(
+                "check", text, result.lasted_s, subject=finding.service, cause=finding.kind, given_id=given_id
+            )
         )
     # The gaps of the experiments that only prepare the finding do not matter.
     gaps = [

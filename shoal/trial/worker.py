@@ -7,7 +7,13 @@ from collections.abc import Callable
 from shoal.trial.judge.conclusions import Judgement
 from shoal.trial.judge.experiment import judge_experiment
 from shoal.trial.judge.kinds import BROKEN_KINDS
-from shoal.trial.judge.views import counts_in_view, has_new_finding, is_wait_measured, row_from_view
+from shoal.trial.judge.views import (
+    counts_in_view,
+    early_stops,
+    has_new_finding,
+    is_wait_measured,
+    row_from_view,
+)
 from shoal.trial.plan.experiment import BESIDE_WAITS, Experiment, Method
 from shoal.trial.procedures.diagnosis import related_history
 from shoal.trial.procedures.harm import examine_harm
@@ -143,6 +149,8 @@ class CopyWorker:
             return False
         if trial.has_unexamined_harm or self._may_view_be_broken(trial):
             return True
+        if not early_stops(trial.case) <= self._shared.repeats.real_stops:
+            return True
         return not counts_in_view(judgement, trial.case)
 
     def _leave_to_first_copy(self, trial: Trial, judgement: Judgement) -> None:
@@ -159,6 +167,8 @@ class CopyWorker:
         judgement = judge_experiment(trial.case)
         doubts = [undecided.reason for undecided in judgement.undecided if undecided.may_repeat]
         shared.schedule.finish(experiment)
+        if not self._has_view:
+            shared.repeats.real_stops |= early_stops(trial.case)
         if doubts:
             self.copy.condition, self.copy.stage.is_doubted = "spoiled", True
         if self._needs_real_folders(trial, judgement):

@@ -82,6 +82,8 @@ def names_up_to(amount: float, unit: str) -> tuple[BugName, ...]:
 
 def failure_id(finding: Finding) -> str:
     """Return the exact id of a finding."""
+    if finding.given_id:
+        return finding.given_id
     return _id_of(finding, finding.names[0]) if finding.names else broad_id(finding)
 
 

@@ -26,14 +26,26 @@ def has_met_error(run: UserTestsResult, usual: UsualCalls) -> bool:
 
     An error does not count if the tests have repeated the request, and have then got an answer.
     """
+    return _has_plain_error(run, usual) or _may_have_unread_error(run, usual)
+
+
+def has_unreadable_outcome(run: UserTestsResult, usual: UsualCalls) -> bool:
+    """Return whether only answers that Shoal cannot read would tell an error from wrong data."""
+    return not _has_plain_error(run, usual) and _may_have_unread_error(run, usual)
+
+
+def _has_plain_error(run: UserTestsResult, usual: UsualCalls) -> bool:
     requests = last_attempts(run, usual)
     if run.was_cut_off or not requests or any(map(usual.is_in_trouble, requests)):
         return True
     if run.was_turned_away and not _has_made_all_requests(requests, usual):
         return True
-    if any(request.answered is not None and request.answered > run.ended for request in requests):
-        return True  # Shoal may have hidden from the service that the tests gave up
-    if all(request.kind for request in requests):
+    # Shoal may have hidden from the service that the tests gave up.
+    return any(request.answered is not None and request.answered > run.ended for request in requests)
+
+
+def _may_have_unread_error(run: UserTestsResult, usual: UsualCalls) -> bool:
+    if all(request.kind for request in last_attempts(run, usual)):
         return False
     # Only its size shows whether an unread answer is an error. Wrong data can change the size, too,
     # so it counts only for the requests that a fault has hit.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from typing import TypeAlias
 
 from shoal.cluster.calls.entries import Call, Link, is_work, link_of
@@ -14,6 +15,16 @@ from shoal.trial.evidence.usual import UsualCalls
 
 Periods: TypeAlias = dict[tuple[Link, str], float]
 """The seconds between two periodic calls, by their link and kind."""
+
+
+@dataclass(frozen=True)
+class PeriodicCallEnded:
+    """A call that a service has repeated every ``period_s`` has not come for ``waited_s`` after an outage."""
+
+    link: Link
+    kind: str
+    period_s: float
+    waited_s: float
 
 
 def find_fetches(

@@ -111,8 +111,11 @@ def has_definite_answer(retry: Retry, run: UserTestsResult, usual: UsualCalls) -
     return any(request.outcome == "refused" for request in unusual)  # 200 in place of 201 says "done already"
 
 
-def may_be_rollback(retry: Retry, run: UserTestsResult, usual: UsualCalls) -> bool:
-    """Return whether the second of two writes of one kind may undo earlier work, and repeat nothing."""
+def is_part_of_giving_up(retry: Retry, run: UserTestsResult, usual: UsualCalls) -> bool:
+    """Return whether the second of two writes of one kind belongs to a request that has given up.
+
+    It may be a rollback. And if the request was refused for its failed call, the tests had to fail anyway.
+    """
     first, second = retry
     if not first.kind:
         return False
@@ -126,7 +129,7 @@ def may_be_rollback(retry: Retry, run: UserTestsResult, usual: UsualCalls) -> bo
         for call in run.calls
         if usual.key_of(call) == usual.key_of(first) and call.key_digest == first.key_digest
     )
-    return restores_value and (is_declined or has_given_up)
+    return (is_declined and has_given_up) or (restores_value and (is_declined or has_given_up))
 
 
 def count_attempts(hit: Call, tree: CallTree, usual: UsualCalls) -> Attempts:

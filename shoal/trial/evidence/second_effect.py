@@ -41,7 +41,8 @@ def second_effect(retry: Retry, run: UserTestsResult, usual: UsualCalls) -> Seco
         return SecondEffect.ADDED if is_verbatim else SecondEffect.OTHER_CONTENT
     if first.repeat not in ("same", "keyed"):
         return _effect_of_unknown_write(retry, run, usual, has_same_key=has_same_key)
-    if is_verbatim or second.reply.is_empty or first.lifetime_s:
+    has_changed_nothing = _is_recognized(retry, usual) if first.traits.is_web else second.reply.is_empty
+    if is_verbatim or has_changed_nothing or first.lifetime_s:
         return SecondEffect.NONE
     has_new_key = first.repeat == "keyed" and not has_same_key
     return SecondEffect.OTHER_CONTENT if has_new_key or _rests_on_first(retry, run) else SecondEffect.NONE

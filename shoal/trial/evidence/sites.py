@@ -16,12 +16,11 @@ from shoal.node.model.call_protocols import CallProtocol
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.tree import CallTree
 
-PLACES_MAX = 3
-"""Of the writes of one kind for one request, only so many count as different places in the code."""
+FIRST_WRITES, FIRST_UNREAD_WRITES = 8, 32
+"""So many writes of one kind for one request each get a site. Later ones of a known size are taken for the
+same code, so only the last of them gets one."""
 LOOP_TURNS = 3
-"""So many writes of one size to one key are a loop, which is one place. Its further turns get no sites."""
-UNREAD_TURNS = 32
-"""The most places for calls that cannot be read, which all look equal."""
+"""So many writes of one size to one key are a loop, whose turns share their place in an id."""
 LONG_POLL_S = 0.9
 """A call that no request waits for, and that takes this long without a fault, waits by design."""
 
@@ -149,29 +148,34 @@ def _sites_of_run(
     totals = Counter((link_of(call), kind_of(call), run.tree.awaiting_parent_of(call)) for call in calls)
     described = {call: _describe_call(call, run, kind_of) for call in calls}
     loop_turns = _turns_of_loops({call: described[call] for call in calls if call not in fixtures})
-    writes: Counter[object] = Counter()
     places: Counter[object] = Counter()
     earlier_kinds: defaultdict[Link, KindCounter] = defaultdict(KindCounter)
     requests_with_write: set[Call] = set()
     sites: dict[_Place, CallSite] = {}
     polls: Counter[str] = Counter()
-    own, sizes = set(run.requests) - set(fixtures), defaultdict[object, list[int]](list)
+    writes: Counter[object] = Counter()
+    sizes: defaultdict[object, set[int]] = defaultdict(set)
+    last_calls = {(site.link, site.kind, request): call for call, (site, request) in described.items()}
     jobs: dict[_Place, int] = {}
     for call, (site, request) in described.items():
         link, kind, number, turn = site.link, site.kind, 0, 0
         scope = link, kind, request, call in fixtures
-        earlier_writes = writes[scope]
+        earlier_writes, is_known = writes[scope], False
         if site.is_write and not site.is_blocking:
             writes[scope] += 1
             places[scope] += not loop_turns.get(call)
-            number = min(places[scope], PLACES_MAX if kind else UNREAD_TURNS)
-            if number == places[scope]:
-                turn = min(loop_turns.get(call, 0), LOOP_TURNS - 1)
-            if kind and call in own and not loop_turns.get(call):
-                number = _place_in_tests(call, sizes[scope])
+            number, turn = places[scope], loop_turns.get(call, 0)
+            is_late_turn = earlier_writes >= (FIRST_WRITES if kind else FIRST_UNREAD_WRITES)
+            is_known = (
+                is_late_turn
+                and call is not last_calls[link, kind, request]
+                and has_size_like(call, sizes[scope])
+            )
+            if not is_known:
+                sizes[scope].add(call.request_size)
         place = _Place(link, kind, site.parent, site.is_one_way, call in fixtures, number, turn)
         polls[link.caller] += site.is_blocking
-        if (link, kind) in regular and place not in sites:
+        if (link, kind) in regular and place not in sites and not is_known:
             jobs[place] = 0 if site.parent else polls[link.caller]
             sites[place] = replace(
                 site,
@@ -185,17 +189,6 @@ def _sites_of_run(
         if request is not None and call.is_write and call.traits.tells_writes:
             requests_with_write.add(request)
     return sites, jobs
-
-
-def _place_in_tests(write: Call, sizes: list[int]) -> int:
-    """Return the number of a place inside the tests. A new place adds its size to ``sizes``.
-
-    No request tells those places apart. So after the first writes of a kind, a new size counts as new code.
-    """
-    if len(sizes) >= PLACES_MAX and has_size_like(write, sizes):
-        return PLACES_MAX
-    sizes.append(write.request_size)
-    return len(sizes)
 
 
 def _turns_of_loops(described: Mapping[Call, tuple[CallSite, Call | None]]) -> dict[Call, int]:

@@ -33,9 +33,6 @@ def judge_wait(seen: Waited, case: Case) -> Iterator[Conclusion]:
     if case.experiment.method is Method.HOLD_CONNECT:
         site = replace(site, kind=CONNECTING, is_write=False)
         what = f"the timeout of {caller} for connecting to {callee}"
-    if seen.has_retried_unseen:
-        retry = f"whether {caller} can safely repeat {site.kind or 'a call'} after its timeout"
-        yield NotTested(retry, "the tests gave up first", kind="unsafe-retry")
     if seen.is_still_waiting:
         yield Measured(site, {"waited_s": limit_s})
         yield Confirmed(_missing_timeout(seen, site, case), seen.run, "hangs meanwhile")

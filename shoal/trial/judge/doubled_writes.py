@@ -34,6 +34,8 @@ def find_doubled_writes(case: Case) -> Iterator[DoubledWrite]:
     """Yield the doubled writes of each run in which a fault of the experiment has hit a call."""
     for period in case.record.periods:
         for run in period.own_runs:
+            if run.only and not run.problem:
+                continue  # the whole command follows, and may read the result
             hits = (call for call in run.calls if call.fault in case.record.fault_names and is_work(call))
             if hit := next(hits, None):
                 calls = [call for call in period.calls if call.began >= run.began]

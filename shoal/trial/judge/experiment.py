@@ -10,11 +10,12 @@ from msgspec.structs import replace
 
 from shoal.scenario.schema.saved_finding import ANY_FAILURE
 from shoal.trial import records
+from shoal.trial.evidence.background import PeriodicCallEnded
 from shoal.trial.evidence.hidden_errors import ErrorHidden
 from shoal.trial.evidence.runs import UserTestsResult, describe_failure
 from shoal.trial.findings import NotTested, TryFinding
 from shoal.trial.judge import breakage, connections, jobs, programs, repetitions, writes
-from shoal.trial.judge.background import question_of_abandoned_job
+from shoal.trial.judge.background import question_of_abandoned_job, question_of_periodic_call
 from shoal.trial.judge.causes import confirm_causes
 from shoal.trial.judge.conclusions import (
     Case,
@@ -29,7 +30,7 @@ from shoal.trial.judge.conclusions import (
 )
 from shoal.trial.judge.doubled_writes import find_doubled_writes, judge_doubled_write
 from shoal.trial.judge.harm import find_harm
-from shoal.trial.judge.unexplained import is_explained, open_questions
+from shoal.trial.judge.unexplained import is_explained, open_questions, questions_of_unread_answers
 from shoal.trial.result import TESTS, Effect, ExperimentResultRow
 
 
@@ -62,6 +63,8 @@ def _enforce_explanations(judgement: Judgement, case: Case) -> None:
     remarks = [*(undecided.reason for undecided in judgement.undecided), *judgement.row.reasons]
     for question in open_questions(unexplained, remarks, case):
         _add_conclusion(judgement, question, case)
+    if not judgement.confirmed:
+        judgement.questions += questions_of_unread_answers(case)
     # Where the tests have objected, a control tells more than the calls do.
     objected = {harm.run.began for harm in unexplained}
     for doubled in find_doubled_writes(case):
@@ -81,8 +84,11 @@ def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclu
         case records.SilentCallers():
             yield RowFields({"silent_callers": seen.services})
         case records.TestsAway():
-            what = f"whether the tests pass while {seen.service} is away"
-            yield NotTested(what, "they run a command there", kind=ANY_FAILURE)
+            yield NotTested(
+                f"whether the tests pass while {seen.service} is away",
+                "they run a command there",
+                kind=ANY_FAILURE,
+            )
         case records.KnownCause():
             yield from breakage.judge_known_cause(seen, case)
         case (
@@ -95,6 +101,8 @@ def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclu
             pass  # the last rule judges them, or the breakage that has led to them
         case records.JobAbandoned():
             yield question_of_abandoned_job(seen, case)
+        case PeriodicCallEnded():
+            yield question_of_periodic_call(seen, case)
         case records.Breakage():
             yield from breakage.judge_breakage(seen, case)
         case records.ProgramsSeen():

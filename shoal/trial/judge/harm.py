@@ -15,7 +15,7 @@ from shoal.cluster.calls.entries import Call, is_work
 from shoal.trial import records
 from shoal.trial.evidence.answers import declined_requests, has_met_error, has_slow_request
 from shoal.trial.evidence.expected_writes import ExpectedWrite
-from shoal.trial.evidence.retries import Retry, find_retry, has_definite_answer, may_be_rollback
+from shoal.trial.evidence.retries import Retry, find_retry, has_definite_answer, is_part_of_giving_up
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.sites import CallSite
 from shoal.trial.judge.conclusions import Case
@@ -88,7 +88,7 @@ def _harm_of_run(run: UserTestsResult, period: records.Period, case: Case) -> Ha
         return None
     is_only_slow = _is_only_slow(run, case)
     for repeated in writes.repetitions(run, period.calls_before(run), faults):
-        if may_be_rollback(repeated, run, usual):
+        if is_part_of_giving_up(repeated, run, usual):
             continue
         # For a write that the fault has hit, a control shows whether the tests object to more than the delay.
         if has_definite_answer(repeated, run, usual) and not (is_only_slow and repeated.first.fault):

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 
 from shoal.scenario.schema.saved_finding import ERROR_KINDS
-from shoal.trial.evidence.answers import declined_requests
+from shoal.trial.evidence.answers import declined_requests, has_unreadable_outcome
 from shoal.trial.evidence.runs import describe_failure
 from shoal.trial.findings import TryFinding, Unexplained
 from shoal.trial.judge.breakage import describe_breakage, is_leftover, symptom_of
@@ -87,6 +87,30 @@ def open_questions(harms: Sequence[Harm], remarks: Sequence[str], case: Case) ->
             ),
         )
         yield OpenQuestion(seen, _is_crash_of(end.service))
+
+
+def questions_of_unread_answers(case: Case) -> Iterator[OpenQuestion]:
+    """Name the services whose answers the tests have objected to, if Shoal cannot read those answers."""
+    if "" not in case.baseline.tests:
+        return
+    for run in (run for period in case.record.periods for run in period.own_runs):
+        if not run.problem or run.was_paused or not has_unreadable_outcome(run, case.usual):
+            continue
+        unread = {request.callee for request in run.requests if not request.kind}
+        if not (services := sorted(unread & case.usual.fronts or unread)):
+            continue
+        if not unread & case.usual.fronts and declined_requests(run, case.usual):
+            continue  # the application has admitted its trouble, and only a fixture is unread
+        seen = Unexplained(
+            id=finding_id(UNEXPLAINED, "tests", services[0], place=["unread-answers"]),
+            summary=f"After {case.describe_event()}, {describe_failure(run)}. Shoal cannot read the answers "
+            f"of {services[0]}, so it cannot tell an error from wrong data.",
+            evidence=("Let the tests call it without TLS, and in a protocol that Shoal reads.",),
+            calls=case.shown_calls(run),
+            output=run.output,
+        )
+        yield OpenQuestion(seen, lambda _: False)
+        return
 
 
 def _is_crash_of(service: str) -> Callable[[TryFinding], bool]:

@@ -2,17 +2,21 @@
 
 A view can make tests fail, and can make them do less. So it only ever shows that nothing new went wrong.
 The first copy therefore repeats each new finding, each pass with fewer requests than usual, and each failure
-that no failed request or job, stopped service or known wrong data explains.
+that no failed request or job, stopped service or known wrong data explains. It also repeats tests that stop
+at a failed request, until they have stopped there in the user's folders, too.
 """
 
 from __future__ import annotations
 
+import itertools
 from dataclasses import replace
+from typing import TypeAlias
 
 from msgspec import structs
 
+from shoal.cluster.calls.entries import Link
 from shoal.trial import records
-from shoal.trial.evidence.answers import declined_requests
+from shoal.trial.evidence.answers import declined_requests, last_attempts
 from shoal.trial.evidence.runs import UserTestsResult
 from shoal.trial.evidence.usual import UsualCalls
 from shoal.trial.judge.conclusions import Case, Judgement
@@ -20,6 +24,8 @@ from shoal.trial.judge.experiment import judge_experiment
 from shoal.trial.judge.kinds import fails_run
 from shoal.trial.result import TESTS, ExperimentResultRow
 
+Stop: TypeAlias = tuple[Link, str]
+"""The link and the kind of a request after whose failure the tests have made no other request."""
 FAILED_IN_VIEW = "the tests failed on a further copy, whose files and output are not kept"
 WRONG_DATA_KINDS = ("unsafe-retry", "false-success", "repeated-job", "lost-job", "lasting-damage")
 _READ_FROM_CALLS = (
@@ -35,6 +41,20 @@ _READ_FROM_CALLS = (
 def has_new_finding(judgement: Judgement, case: Case) -> bool:
     """Return whether an experiment has shown a finding that no other experiment has put beyond doubt."""
     return any(confirmed.finding.id not in case.known for confirmed in judgement.confirmed)
+
+
+def early_stops(case: Case) -> set[Stop]:
+    """Return the requests at whose trouble the whole command has ended, without its further requests."""
+    usual, stops = case.usual, set[Stop]()
+    for run in case.record.runs:
+        if not run.problem or run.only:
+            continue
+        troubled = itertools.dropwhile(usual.is_usual_answer, run.requests)
+        keys = set(map(usual.key_of, troubled))
+        is_short = len(last_attempts(run, usual)) < min(len(other.requests) for other in usual.runs)
+        if is_short and len(keys) == 1:
+            stops |= keys
+    return stops
 
 
 def counts_in_view(judgement: Judgement, case: Case) -> bool:

@@ -7,7 +7,6 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field
 
 from shoal.cluster.calls.entries import Link
-from shoal.judge.values import counted
 from shoal.node.calls.protocols import traits_of
 from shoal.node.model.call_protocols import CallProtocol
 from shoal.scenario.compose.project import DeployableComposeProject
@@ -19,17 +18,8 @@ from shoal.trial.plan.experiment import Experiment, Method
 from shoal.trial.plan.order import in_order
 from shoal.trial.result import TESTS, CallGraphEdge
 
-SITES_MAX = 6
-"""At how many places each kind of write gets its faults."""
-HOLDS_MAX = 12
-"""For how many calls of a link the timeout is measured. In SQL, one read and one write stand for all."""
-UNREAD_SITES_MAX = 8
-"""How many of the unread calls for one kind of request get faults. The last count: the first log in."""
-UNREAD_PER_LINK_MAX = 24
-JOB_WRITES_MAX = 10
-READS_MAX = 8
-"""For each link, because each read costs an experiment. Further reads are listed as not tested."""
 TESTS_END_TOO = "the tests run there, and would end with it"
+NO_DURABILITY = "the loss of a host only tests its connections: search a scenario with a workload for that"
 
 
 @dataclass(slots=True)
@@ -43,7 +33,10 @@ class Plan:
 def plan_experiments(
     project: DeployableComposeProject, baseline: FaultFreeBaseline, options: TryCommandOptions
 ) -> Plan:
-    """Plan the experiments, in the order in which one copy makes them."""
+    """Plan the experiments, in the order in which one copy makes them.
+
+    Every site gets its faults. Only `--budget` cuts a plan short, and the run is then undecided.
+    """
     planner = _Planner(project, baseline, options)
     for service in planner.targets:
         planner.add_service(service)
@@ -142,6 +135,7 @@ class _Planner:
                 self._leave_out(f"the loss of the host of {service}", "the tests run there")
             else:
                 self._add(Method.LOSE_HOST, service)
+                self._leave_out(f"whether {service} keeps its data in a power failure", NO_DURABILITY)
         awaited = [
             site
             for site in self._baseline.usual.sites
@@ -160,12 +154,8 @@ class _Planner:
         self._add(Method.KILL_DURING_JOB, worker)
         if any(not mark.is_received for mark in self._baseline.marks[worker]):  # a call ends the job
             self._add(Method.STOP_DURING_JOB, worker)
-        writes = self._baseline.writes_of_job(worker)
-        for site in writes[:JOB_WRITES_MAX]:
+        for site in self._baseline.writes_of_job(worker):
             self._add(Method.KILL_AFTER_WRITE, site.link.callee, worker, site)
-        if more := writes[JOB_WRITES_MAX:]:
-            what = f"a kill of {worker} after {counted(len(more), 'more write')}"
-            self._leave_out(what, f"Shoal tries at most {JOB_WRITES_MAX} writes of a worker")
 
     def add_link(self, link: CallGraphEdge) -> None:
         calls = f"the calls from {link.caller} to {link.callee}"
@@ -254,10 +244,7 @@ class _Planner:
             sites = sites_by_kind.get(kind, [])
             if not sites and (Link(link.caller, link.callee), kind) not in self._fetches:
                 self._leave_out(f"{kind} {between}", "not every run of the tests causes it")
-            if more := sites[SITES_MAX:]:
-                what = f"{kind} {between} at {counted(len(more), 'more place')}"
-                self._leave_out(what, f"Shoal tries a kind of write at {SITES_MAX} places at most")
-            for site in sites[:SITES_MAX]:
+            for site in sites:
                 if not site.is_blocking:
                     self._add(Method.LOSE_REPLY, link.callee, link.caller, site)
                 if site.is_awaited or site is sites[0] or site in self._writes_of_jobs:
@@ -273,15 +260,7 @@ class _Planner:
                 f"what the calls {between} leave half done",
                 f"Shoal cannot tell writes from reads in {protocols}",
             )
-        by_request: dict[str, list[CallSite]] = {}
         for site in writes:
-            by_request.setdefault(site.parent, []).append(site)
-        chosen = [site for sites in by_request.values() for site in sites[-UNREAD_SITES_MAX:]]
-        del chosen[UNREAD_PER_LINK_MAX:]
-        if len(chosen) < len(writes):
-            what = f"{counted(len(writes) - len(chosen), 'more call')} {between}"
-            self._leave_out(what, "Shoal tries only the last unread calls of each request")
-        for site in chosen:
             method = Method.LOSE_SILENTLY if site.is_one_way else Method.LOSE_REPLY
             self._add(method, link.callee, link.caller, site)
             if site.is_awaited or site in self._writes_of_jobs:
@@ -302,10 +281,7 @@ class _Planner:
                 site for site in self._baseline.reads_of_job(link.caller) if site.link.callee == link.callee
             ]
         chosen.sort(key=lambda site: site.is_awaited and not site.serves_write)
-        if more := chosen[READS_MAX:]:
-            what = f"a failure of {counted(len(more), 'more read')} from {link.caller} to {link.callee}"
-            self._leave_out(what, f"Shoal makes at most {READS_MAX} reads of a link fail")
-        for site in chosen[:READS_MAX]:
+        for site in chosen:
             method = Method.ANSWER_503 if site.traits.can_be_answered else Method.LOSE_REQUEST
             self._add(method, link.callee, link.caller, site)
 
@@ -321,7 +297,7 @@ class _Planner:
             if site.reply_size and not site.serves_write and (site.link, site.kind) not in self._fetches
         ]
         others.sort(key=lambda site: site.reply_size)
-        for site in [*(site for site in downloads if site.serves_write), *others[-1:]][:SITES_MAX]:
+        for site in [*(site for site in downloads if site.serves_write), *others[-1:]]:
             self._add(Method.CUT_REPLY, link.callee, link.caller, site)
 
     def _add_reads_and_holds(self, link: CallGraphEdge, sites: Sequence[CallSite]) -> None:
@@ -339,10 +315,7 @@ class _Planner:
             if not (site.is_blocking or is_of_test) and (site.kind or site.is_awaited):
                 kind = "" if site.traits.has_one_timeout else site.kind
                 held.setdefault((kind, site.is_write and bool(site.kind)), site)
-        if more := list(held.values())[HOLDS_MAX:]:
-            what = f"the timeouts of {counted(len(more), 'more call')} from {link.caller} to {link.callee}"
-            self._leave_out(what, f"Shoal measures at most {HOLDS_MAX} timeouts on a link")
-        for site in list(held.values())[:HOLDS_MAX]:
+        for site in held.values():
             self._add(Method.HOLD_REPLY, link.callee, link.caller, site)
         first = next((site for site in held.values() if site.is_awaited), None)
         if link.is_kept_open and first and not first.traits.replies_name_request:

@@ -36,7 +36,7 @@ class Method(Enum):
     SHUTDOWN = "stop during a request", "a restart of {target}"
     LONG_OUTAGE = "long outage", "an outage of {outage}"
     ABSENT_AT_START = "away while callers start", "a start without {target}"
-    LOSE_HOST = "lose host", "a power failure of the host of {target}"
+    LOSE_HOST = "lose host", "the loss of the host of {target}"
     KILL_REPLICA = "kill one replica", "a kill of one replica of {target}"
     RESET = "reset connections", "a reset of the connections to {target}"
     FREEZE = "freeze", "a freeze of {target}"

@@ -9,11 +9,11 @@ from shoal.cluster.calls.entries import Call, Link, is_work, link_of
 from shoal.node.chaos.impairments.calls import COUNT_MAX
 from shoal.scenario.schema.call_fault_steps import LoseReplyStep
 from shoal.trial.evidence.answers import has_met_error
-from shoal.trial.evidence.background import find_periods
+from shoal.trial.evidence.background import PeriodicCallEnded, find_periods
 from shoal.trial.judge.causes import REDELIVERY_OUTAGES
 from shoal.trial.procedures.recovery import recover
 from shoal.trial.procedures.trial import HANG_S, JOB_POLL_S, RUNS_MAX, NotMade, Trial, in_background
-from shoal.trial.records import JobAbandoned, SilentCallers
+from shoal.trial.records import JobAbandoned
 
 NEXT_POLL_S = 1.5
 """For how long Shoal lets a worker's current poll end by itself. Otherwise, a run of the tests ends it."""
@@ -98,21 +98,21 @@ async def watch_periodic_calls(trial: Trial) -> None:
     expected = {
         key
         for key, period_s in trial.shared.periods.items()
-        if key[0].callee in trial.experiment.services and period_s <= options.settle_s / 2
+        if key[0].callee in trial.experiment.services and period_s <= options.outage_s
         if key in _keys_of(trial, stage.calls.calls_between(trial.began - 2 * period_s, trial.began))
         if not trial.shared.jobs.issuperset(trial.copy.containers_of([key[0].caller]))
     }
 
-    def silent() -> list[str]:
-        resumed = _keys_of(trial, stage.calls.calls_between(trial.healed))
-        return sorted({link.caller for link, _ in expected - resumed})
+    def silent() -> list[tuple[Link, str]]:
+        return sorted(expected - _keys_of(trial, stage.calls.calls_between(trial.healed)))
 
     while not await stage.wait_until(lambda: not silent(), TESTS_EVERY_S):
         if (run := await trial.run_tests()).problem:
             await recover(trial, run)
             return
         if stage.now() >= trial.healed + REDELIVERY_OUTAGES * options.outage_s:
-            trial.note(SilentCallers(tuple(silent())))
+            for key in silent():
+                trial.note(PeriodicCallEnded(*key, trial.shared.periods[key], stage.now() - trial.healed))
             trial.copy.condition = "spoiled"
             return
 

@@ -9,7 +9,13 @@ from functools import partial
 
 from shoal.cluster.calls.entries import link_of
 from shoal.node.containers.restart_policy import BACKOFF_MAX_S
-from shoal.trial.evidence.breakage import SERIES_S, has_worked_after, last_expiry, looks_like_open_breaker
+from shoal.trial.evidence.breakage import (
+    SERIES_S,
+    has_worked_after,
+    last_expiry,
+    lifetime_of_blocking_key,
+    looks_like_open_breaker,
+)
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.plan.choice import running_services
 from shoal.trial.plan.experiment import Method
@@ -63,6 +69,9 @@ async def recover(trial: Trial, first: UserTestsResult | None = None) -> bool:
         if has_passed or is_last_chance:
             ailing = await watch_programs(trial, 0.0 if copy.waits else max(0.0, deadline - stage.now()))
         if has_passed and not ailing:
+            if blocked := _runs_until_long_lock_expired(trial, after):
+                await diagnose(trial, blocked, ailing)
+                return False
             break
         if copy.waits and (trial.is_waiting or len(after) > 1):  # a held reply can block the whole service
             await copy.finish_waits()
@@ -87,6 +96,18 @@ async def recover(trial: Trial, first: UserTestsResult | None = None) -> bool:
         trial.note(_describe_recovery(trial, after, deadline))
     await _wait_for_silent_callers(trial)
     return not helped
+
+
+def _runs_until_long_lock_expired(trial: Trial, after: list[UserTestsResult]) -> list[UserTestsResult]:
+    """Return the runs up to the last failure, if slow tests have only outlasted too long a lock."""
+    failed = [position for position, run in enumerate(after) if run.problem]
+    if trial.faulted is None or not failed:
+        return []
+    lifetime_s = lifetime_of_blocking_key(trial.faulted, after[failed[-1]])
+    if lifetime_s <= EXPIRY_OUTAGES_MAX * trial.options.outage_s:
+        return []
+    has_expired = after[failed[-1] + 1].ended >= trial.faulted.run.began + lifetime_s
+    return after[: failed[-1] + 1] if has_expired else []
 
 
 async def _recover_at_once(trial: Trial) -> None:

@@ -16,7 +16,6 @@ from shoal.node.model.call_protocols import CallProtocol
 from shoal.scenario.schema.call_fault_steps import HoldReplyStep, LoseRequestStep
 from shoal.scenario.schema.fault_steps import PartitionStep
 from shoal.trial.evidence.breakage import has_worked_after
-from shoal.trial.evidence.retries import find_retry
 from shoal.trial.evidence.runs import FaultedRun, UserTestsResult
 from shoal.trial.evidence.tree import CallTree
 from shoal.trial.evidence.waits import (
@@ -160,19 +159,16 @@ class _HeldReply(_Wait):
 
     async def observe(self, run: UserTestsResult) -> Waited:
         assert self.call is not None
-        trial, call, link, request = self.trial, self.call, self.trial.site.link, self.request()
+        trial, call, link = self.trial, self.call, self.trial.site.link
         end, shown, reuses = self.end(), trial.case.shown_calls(run), trial.shared.reuses_connection
         if end is not None:
             reuses[link] = reuses.get(link) or call.connection.closed is None
-            is_answered_late = trial.is_waiting and request is not None and request.answered is not None
-            retry = find_retry(call, self.tree, trial.usual) if is_answered_late and call.is_write else None
             return Waited(
                 run=run,
                 shown=shown,
                 end=end,
                 is_broken=call.outcome == "broken",
                 was_shielded=bool(self.shield),
-                has_retried_unseen=retry is not None and retry.first is call,
             )
         released = trial.stage.now()
         await trial.heal(self.faults.pop())

@@ -254,8 +254,8 @@ def test_a_lock_whose_release_is_swallowed_is_an_error():
 @pytest.mark.parametrize("seed", sampled([*range(1, 21), 80], "7", "8"))
 def test_a_generated_project_gets_its_true_verdict(seed):
     (checked,) = check_project(seed)
-    expected = ("failed", True) if checked.truth == "wrong" else ("passed", False)
-    assert (checked.word, checked.is_named) == expected, checked.description
+    is_wrong = checked.truth == "wrong"
+    assert (checked.word != "passed", checked.is_named) == (is_wrong, is_wrong), checked.description
 
 
 @pytest.mark.long

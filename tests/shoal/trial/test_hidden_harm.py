@@ -8,6 +8,7 @@ import pytest
 
 from shoal.node.programs.resolve import address_of
 from tests.shoal.trial.applications import (
+    UNREAD,
     Client,
     Idempotent,
     Queueing,
@@ -16,10 +17,13 @@ from tests.shoal.trial.applications import (
     jobs,
     new_name,
     notes,
+    read_line,
     request,
     store,
 )
-from tests.shoal.trial.simulated import Service, gaps_of, ids_of, now, unexplained_of
+from tests.shoal.trial.simulated import Service, SimulatedProject, gaps_of, ids_of, now, unexplained_of
+from tests.tools.known_truth.projects.build import Project
+from tests.tools.known_truth.projects.model import Lock
 
 
 class Stream:
@@ -233,6 +237,48 @@ def test_a_periodic_task_that_dies_in_an_outage_is_watched_until_the_tests_notic
 
     result = notes(Renewing.service(), others={"vault": Service(store)}).tried("vault: long outage")
     assert ids_of(result) == found
+
+
+def test_a_periodic_task_that_dies_unnoticed_leaves_the_run_undecided():
+    class Sweeping(Web):
+        async def background(self):
+            with suppress(OSError):
+                while True:
+                    await Client(self.process, "vault")("LLEN", "token")
+                    await asyncio.sleep(2)
+
+    project = SimulatedProject(
+        {"db": Service(store), "vault": Service(store), "web": Sweeping.service()}, add_and_count
+    )
+    assert unexplained_of(project.tried("vault: long outage")) == [
+        "unexplained:web:vault:LLEN@background:stopped"
+    ]
+
+
+def test_slow_tests_do_not_outlast_a_lock_that_is_held_too_long():
+    result = Project((("lock", Lock(28)),), runner="pytest").tried("*lose reply to SET")
+    assert ids_of(result) == ["lasting-damage:web"]
+
+
+def test_tests_whose_answers_cannot_be_read_leave_a_failed_run_undecided():
+    class Unread(Web):
+        async def handle(self, stream):
+            name = (await read_line(stream)).split()[-1].decode()
+            try:
+                await self.post(name)
+                await stream.write(UNREAD + b"done\r\n")
+            except OSError:
+                await stream.write(UNREAD + b"an error, or a wrong result\r\n")
+
+    async def tests(connect):
+        await asyncio.sleep(0.6)
+        with closing(await connect()) as stream:
+            await stream.write(UNREAD + new_name().encode() + b"\r\n")
+            assert (await read_line(stream)).endswith(b"done")
+
+    assert unexplained_of(notes(Unread.service(), tests).tried("db: kill")) == [
+        "unexplained:tests:web@unread-answers"
+    ]
 
 
 def rendering_worker(patience_s):

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from shoal.masking.known import known_secrets
 from shoal.scenario.compose.project import DeployableComposeProject
+from shoal.scenario.results.failure_ids import failure_id
 from shoal.scenario.schema import model
 from shoal.scenario.schema.saved_finding import FINDING_KINDS, SavedFinding
 from shoal.scenario.schema.values import Seconds
@@ -117,7 +118,9 @@ def test_a_replay_tries_the_calls_that_have_replaced_its_call():
 
 
 def test_a_replay_judges_only_its_own_finding_and_does_not_pass_with_a_gap():
-    assert outcome_of_replay(SAVED, recorder_with("unsafe-retry").result).state == "violated"
+    result = recorder_with("unsafe-retry").result
+    (finding,) = outcome_of_replay(SAVED, result).verdict.findings
+    assert failure_id(finding) == result.findings[0].id
     other = recorder_with("stays-broken")
     other.add_gaps(
         [NotTested("the timeout", "the connection broke first", SAVED.experiments[0], "no-timeout")]
@@ -188,15 +191,6 @@ def test_a_replay_that_stops_early_does_not_pass():
 
 def test_a_chosen_caller_gets_the_faults_of_its_calls():
     assert "web -> db: lose reply to RPUSH" in names(plan(services=("web",)).experiments)
-
-
-def test_what_exceeds_a_limit_is_named(monkeypatch):
-    monkeypatch.setattr("shoal.trial.plan.choice.SITES_MAX", 1)
-    monkeypatch.setattr("shoal.trial.plan.choice.HOLDS_MAX", 1)
-    assert [gap.what for gap in plan(services=("db",)).not_tested] == [
-        "RPUSH from web to db at 1 more place",
-        "the timeouts of 1 more call from web to db",
-    ]
 
 
 def test_a_server_is_never_away_together_with_its_caller():

@@ -3,7 +3,7 @@
 import asyncio
 import itertools
 import math
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import replace
 from unittest import mock
 
@@ -68,8 +68,24 @@ def test_a_finding_of_a_further_copy_is_made_again_in_her_folders(web, experimen
     assert ("in her folder" in result.rows[0].output, "in a view" in str(result)) == (True, False)
 
 
+def test_tests_that_stop_early_only_in_a_view_are_repeated_in_her_folders():
+    async def tests(connect):
+        with nullcontext() if in_view.get() else suppress(OSError):
+            await request(connect, "GET", "first")
+        await add_and_count(connect)
+
+    project = notes(Web.service(), tests)
+    tried(project, "*lose each LLEN")
+    assert started(project) == ["web -> db: lose each LLEN"] * 2
+
+
 def test_a_failure_during_a_fault_is_not_repeated_and_quotes_nothing_from_the_view():
-    project = notes(Web.service(), naming_their_place)
+    async def tests(connect):
+        with suppress(OSError):
+            await request(connect, "POST", new_name())
+        await request(connect, "GET", "notes")
+
+    project = notes(Web.service(), tests)
     (row,) = tried(project, "db: kill").rows
     assert (row.effect, row.reasons, row.output) == ("fails meanwhile", (FAILED_IN_VIEW,), "")
     assert started(project) == ["db: kill"]

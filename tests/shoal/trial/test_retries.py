@@ -104,9 +104,9 @@ def test_a_retry_that_follows_only_a_timeout():
     assert ids_of(notes(Impatient.service()).tried("*reply to RPUSH")) == ["unsafe-retry:web:db:RPUSH"]
 
 
-def test_a_retry_that_comes_after_the_tests_have_left_is_named():
+def test_a_retry_that_comes_after_the_tests_have_left_is_an_error():
     result = notes(Web.service(attempts=2, timeout_s=9)).tried("*hold reply to RPUSH")
-    assert (ids_of(result), "can safely repeat RPUSH after its timeout" in gaps_of(result)) == ([], True)
+    assert ids_of(result) == ["unsafe-retry:web:db:RPUSH"]
 
 
 async def with_alice(connect):

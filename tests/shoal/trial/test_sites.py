@@ -104,14 +104,19 @@ def test_a_call_is_told_by_the_request_around_it(made, traits):
     assert {name for name in names if getattr(site, name)} == traits
 
 
-def test_a_loop_counts_as_three_places_and_only_a_known_write_of_the_same_request_comes_before():
+def test_each_turn_of_a_short_loop_is_a_site_and_only_a_known_write_of_the_same_request_comes_before():
     loop = [call("web>db", "RPUSH", at, at + 0.1) for at in range(2, 7)]
     other = call(">web", "POST /likes", 60, 70), call("web>db", "RPUSH", 61, 62)
     (method,) = spoken(CallProtocol.GRPC, call("web>api", "POST /a.B/Get", 1, 1.1))
     assert [
         (site.label, site.follows_write, site.per_request)
         for site in inner_sites((POST, method, *loop, *other))
-    ][1:] == [("RPUSH", False, 5), ("2nd RPUSH", True, 5), ("3rd RPUSH", True, 5), ("6th RPUSH", False, 1)]
+    ][1:] == [
+        ("RPUSH", False, 5),
+        ("2nd RPUSH", True, 5),
+        *((f"{turn} RPUSH", True, 5) for turn in ("3rd", "4th", "5th")),
+        ("6th RPUSH", False, 1),
+    ]
 
 
 def test_each_protocol_gets_the_faults_that_it_allows():
@@ -140,12 +145,16 @@ def test_each_protocol_gets_the_faults_that_it_allows():
     }
 
 
-def test_the_last_unread_calls_of_a_request_get_the_faults():
-    names, gaps = planned(POST, *(unread("web>db", at, at + 0.5) for at in range(1, 12)))
-    assert [name.split()[-2] for name in names if "lose reply to" in name] == [
-        f"{turn}th" for turn in range(4, 12)
-    ]
-    assert "3 more calls from web to db" in gaps
+def test_each_unread_call_of_a_request_gets_its_faults():
+    names, _ = planned(POST, *(unread("web>db", at, at + 0.5) for at in range(1, 12)))
+    assert sum("lose reply to" in name for name in names) == 11
+
+
+def test_no_limit_leaves_a_call_of_a_link_without_its_faults():
+    kinds = [f"GET /{first}{second}" for first in "xyz" for second in "stuvwx"]
+    names, gaps = planned(POST, *(call("web>db", kind, at, at + 0.5) for at, kind in enumerate(kinds, 1)))
+    assert [sum(fault in name for name in names) for fault in ("answer 503", "hold reply")] == [18, 18]
+    assert gaps == []
 
 
 def test_the_calls_of_the_tests_get_faults_only_where_an_application_in_them_calls_a_server():

@@ -173,7 +173,7 @@ def test_people_read_plain_labels_and_programs_get_the_released_ones():
     result = TryCommandResult(title="shop", rows=(row,), not_tested=(gap,), left_out=("db: drop everything",))
     text = "\n".join(try_report_lines(result))
     assert "pay: down when its clients start: fails during the fault" in text
-    assert '"db: power failure of its host"' in text
+    assert '"db: loss of its host"' in text
     assert "left out: db: drop all packets" in text
     assert "mine: lose host" in text
     (stored,) = as_json(result)["rows"]

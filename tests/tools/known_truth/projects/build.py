@@ -8,8 +8,8 @@ from functools import partial
 from tests.shoal.trial import applications as app
 from tests.shoal.trial.simulated import Service, SimulatedProject, now
 from tests.shoal.trial.suites import Suite, without_calls
-from tests.tools.known_truth.projects import stores
-from tests.tools.known_truth.projects.model import OUTAGE_S, SETTLE_S, WAIT_S, Handler, Lock, steps_of
+from tests.tools.known_truth.projects import payments, stores
+from tests.tools.known_truth.projects.model import OUTAGE_S, SETTLE_S, Handler, steps_of
 
 ROUTES = {"notes": "POST", "payments": "PUT", "job": "PATCH", "lock": "POST"}
 """The method of the request that reaches each part. A project has either notes or a lock."""
@@ -18,16 +18,20 @@ ROUTES = {"notes": "POST", "payments": "PUT", "job": "PATCH", "lock": "POST"}
 @dataclass(frozen=True)
 class Project:
     parts: tuple[tuple[str, object], ...]
-    """Pairs of a place and its part. The places are the keys of ROUTES, "daemon" and "batch"."""
+    """Pairs of a place in draw.PLACES and its part. A payment or a checkout is a project of its own."""
     protocol: str = "redis"
     polls: bool = True
     has_fixed_names: bool = False
     stops_at_first_failure: bool = True
     runner: str = "script"
     """With "pytest", Shoal can select tests. With "split", a test of another file looks at each result."""
+    counts: bool = True
+    """Otherwise, the tests only check that a result is there, so they miss a doubled write."""
 
     def tried(self, *patterns, **options):
         parts = dict(self.parts)
+        if part := parts.get("payment") or parts.get("checkout"):
+            return payments.project_of(part).tried(*patterns, settle_s=SETTLE_S, outage_s=OUTAGE_S, **options)
         services = {"db": Service(app.store)}
         if self.protocol != "redis":
             services["store"] = Service(stores.server(self.protocol))
@@ -38,9 +42,7 @@ class Project:
         if "batch" in parts:
             services["report"] = Service(partial(_report, parts["batch"]), "no")
         services["web"] = Service(lambda process, volume: _Web(self, process, volume).run())
-        # A slow suite would outlast a batch program, and the lock that expires just too late.
-        needs_quick_tests = "batch" in parts or parts.get("lock") == Lock(int(WAIT_S) + 4)
-        is_script = self.runner == "script" or needs_quick_tests
+        is_script = self.runner == "script" or "batch" in parts  # a slow suite would outlast a batch program
         project = SimulatedProject(services, self._test_all if is_script else self._suite())
         return project.tried(*patterns, settle_s=SETTLE_S, outage_s=OUTAGE_S, **options)
 
@@ -135,7 +137,7 @@ class Project:
             if count := await app.request(connect, "GET", name):
                 break
             await asyncio.sleep(0.3)
-        assert count == 1, f"{count} in {place}"
+        assert count == 1 or (count and not self.counts), f"{count} in {place}"
 
 
 class _Web(app.Web):

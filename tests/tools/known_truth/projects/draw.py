@@ -8,16 +8,20 @@ from tests.tools.known_truth.projects import stores
 from tests.tools.known_truth.projects.build import Project
 from tests.tools.known_truth.projects.model import (
     OTHERS,
+    PAYMENT_STYLES,
     REACTIONS,
     RESULTS,
+    ROLLBACKS,
     WAIT_S,
     Batch,
+    Checkout,
     Daemon,
     Handler,
     Lock,
+    Payment,
 )
 
-PLACES = {"notes": 8, "job": 7, "lock": 2, "daemon": 2, "batch": 1}
+PLACES = {"notes": 8, "job": 7, "lock": 2, "daemon": 2, "batch": 1, "payment": 7, "checkout": 3}
 """How often each place has the bug."""
 
 
@@ -42,6 +46,13 @@ def draw_twins(chance, place):
         if place == "lock":
             wrong = Lock(chance.choice([None, int(WAIT_S) + 4, 86400]))
             repairs = [Lock(2), Lock(int(WAIT_S) - 2)]
+        elif place == "payment":
+            style, key = chance.choice(list(PAYMENT_STYLES)), chance.choice(["new", "none"])
+            wrong = Payment(style, key, chance.choice(["empty", "word", "id"]))
+            repairs = [replace(wrong, key="same")]
+        elif place == "checkout":
+            wrong = Checkout(chance.choice(ROLLBACKS)[0], (), attempts=2)
+            repairs = [Checkout(takes, undo, attempts) for takes, undo in ROLLBACKS for attempts in (1, 2)]
         elif place == "batch":
             wrong = Batch(chance.choice([12, 20, WAIT_S + 2, 45]), chance.choice([1, 139]))
             repairs = [replace(wrong, code=0)]
@@ -85,6 +96,7 @@ def _draw_project(chance, places):
         has_fixed_names=not has_job and chance.random() < 0.25,  # a late job would write into the next run
         stops_at_first_failure=chance.random() < 0.5,
         runner=chance.choices(["script", "pytest", "split"], [2, 1, 1])[0],
+        counts=chance.random() < 0.6,
     )
 
 
@@ -100,9 +112,16 @@ def check_project(seed):
     project = drawn_project(seed)
     ((_, part),), result = project.parts, project.tried()
     bug = part.bug()
-    call = "SET" if bug == "lock" else stores.kind_of(bug, project.protocol) if bug else ""
+    call = bug or ""
+    if isinstance(part, Handler | Lock) and bug:
+        call = "SET" if bug == "lock" else stores.kind_of(bug, project.protocol)
     errors = [found for found in result.findings if found.fails_run]
     is_named = any(found.service == part.service and call in f"{found.call} {found.id}" for found in errors)
+    # Where only the callee knows what a call does, a doubled write is named without an error.
+    doubled = [
+        seen for seen in result.unexplained if seen.id.endswith("repeated-write") and call in seen.summary
+    ]
+    is_named |= bool(doubled) and (isinstance(part, Payment) or not project.counts)
     truth = "right" if bug is None else "wrong"
     return [Checked(truth, result.verdict.word, is_named, _describe(seed, project, result))]
 

@@ -104,3 +104,60 @@ class Batch:
 
     def bug(self):
         return "" if self.code else None
+
+
+PAYMENT_STYLES = {
+    "header": "/charges",
+    "body": "/charges",
+    "put": "/charges",
+    "conflict": "/charges",
+    "found": "/charges",
+    "unique": "charges",
+    "on conflict": "charges",
+    "no row": "charges",
+    "transaction": "charges",
+    "set": "",
+    "member": "",
+    "script": "EVAL",
+}
+"""The ways in which a server recognizes a payment by its key, each with a word of its call."""
+
+
+@dataclass(frozen=True)
+class Payment:
+    """A request that repeats its payment after any error. Its tests check only the status."""
+
+    style: str
+    key: str
+    """With "new", each attempt draws its own key. With "none", there is no key. "same" is right."""
+    answer: str = "empty"
+    """What an HTTP server says: "empty", a "word" that never changes, or the "id" of the charge."""
+    service = "web"
+
+    def bug(self):
+        return None if self.key == "same" else PAYMENT_STYLES[self.style]
+
+
+TAKE_ONE, PUT_ONE_BACK = ("INCRBY", "{order}", "-1"), ("INCRBY", "{order}", "+1")
+ROLLBACKS = (
+    ((TAKE_ONE,), PUT_ONE_BACK),
+    ((("DECR", "{order}"),), ("INCR", "{order}")),
+    ((("SET", "{order}", "0"),), ("SET", "{order}", "1")),
+    ((("SET", "{order}", "open"), ("SET", "{order}", "sold")), ("SET", "{order}", "open")),
+)
+"""The commands that take an item from the stock, and the command that puts it back."""
+
+
+@dataclass(frozen=True)
+class Checkout:
+    """A request that takes an item, and then the money. Without money, it starts again or refuses."""
+
+    takes: tuple[tuple[str, ...], ...]
+    undo: tuple[str, ...]
+    attempts: int
+    payment = Payment("header", "same")
+    service = "web"
+
+    def bug(self):
+        verb = self.takes[0][0]
+        return verb if verb != "SET" and self.attempts > 1 and not self.undo else None

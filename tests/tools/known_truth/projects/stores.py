@@ -97,14 +97,14 @@ async def _answer_http(stream, execute):
     await stream.write(f"HTTP/1.1 200 OK\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
 
 
-def _message(tag, body):
+def message(tag, body):
     return tag + struct.pack("!I", len(body) + 4) + body
 
 
-READY = _message(b"Z", b"I")
+READY = message(b"Z", b"I")
 
 
-async def _read(stream):
+async def read_segment(stream):
     if not (data := await stream.read()):
         raise ConnectionResetError
     return data
@@ -112,15 +112,15 @@ async def _read(stream):
 
 async def _ask_sql(stream, call, key):
     """Speak the simple query protocol of PostgreSQL. Each message is small enough for one segment."""
-    await stream.write(_message(b"", struct.pack("!I", 3 << 16) + b"user\0app\0\0"))
-    await _read(stream)
-    await stream.write(_message(b"Q", STATEMENTS[call].format(key).encode() + b"\0"))
-    return int((await _read(stream))[5:].partition(b"\0")[0].split()[-1])
+    await stream.write(message(b"", struct.pack("!I", 3 << 16) + b"user\0app\0\0"))
+    await read_segment(stream)
+    await stream.write(message(b"Q", STATEMENTS[call].format(key).encode() + b"\0"))
+    return int((await read_segment(stream))[5:].partition(b"\0")[0].split()[-1])
 
 
 async def _answer_sql(stream, execute):
-    await _read(stream)
-    await stream.write(_message(b"R", bytes(4)) + READY)
-    start, key, end = (await _read(stream))[5:-1].decode().split("'")
+    await read_segment(stream)
+    await stream.write(message(b"R", bytes(4)) + READY)
+    start, key, end = (await read_segment(stream))[5:-1].decode().split("'")
     call = next(call for call, statement in STATEMENTS.items() if statement == f"{start}'{{}}'{end}")
-    await stream.write(_message(b"C", f"{start.split()[0]} {await execute(call, key)}\0".encode()) + READY)
+    await stream.write(message(b"C", f"{start.split()[0]} {await execute(call, key)}\0".encode()) + READY)

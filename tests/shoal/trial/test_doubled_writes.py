@@ -1,0 +1,103 @@
+"""A write that takes effect twice is reported although the tests pass. Right retries and rollbacks are not."""
+
+import asyncio
+from contextlib import suppress
+
+import pytest
+
+from shoal.trial.report.summary import try_report_lines
+from tests.shoal.trial.applications import Client, Queueing, Web, new_name, notes, request, worker
+from tests.shoal.trial.simulated import exact_ids_of, unexplained_of
+from tests.tools.known_truth.projects.model import PAYMENT_STYLES, ROLLBACKS, Checkout, Payment
+from tests.tools.known_truth.projects.payments import project_of
+
+CHARGE = "unexplained:web:bank:POST-charges@POST-notes-_:repeated-write"
+
+
+def paid(*part, **options):
+    return project_of(Payment(*part)).tried("*lose reply to*", **options)
+
+
+@pytest.mark.parametrize("style", PAYMENT_STYLES)
+def test_only_the_same_key_makes_a_retry_right(style):
+    words = [paid(style, key).verdict.word for key in ("same", "new", "none")]
+    assert [word == "passed" for word in words] == [True, False, False]
+
+
+@pytest.mark.parametrize("answer", ["empty", "word", "id"])
+def test_a_repeated_post_is_named_whatever_it_answers_until_she_accepts_it(answer):
+    result = paid("header", "none", answer)
+    assert unexplained_of(result) == [CHARGE]
+    assert "POST /charges may take effect twice in bank" in "\n".join(try_report_lines(result))
+    assert paid("header", "none", answer, accepted=(CHARGE,)).verdict.word == "passed"
+
+
+def test_a_store_that_has_added_twice_fails_the_run():
+    (found,) = paid("transaction", "none").findings
+    assert (found.id, found.fails_run) == (
+        "unsafe-retry:web:bank:COMMIT-of-UPDATE-charges@POST-notes-_",
+        True,
+    )
+    assert "UPDATE charges takes effect twice in bank" in found.summary
+
+
+@pytest.mark.parametrize("attempts", [1, 2])
+@pytest.mark.parametrize(("takes", "undo"), ROLLBACKS)
+def test_a_rollback_is_no_harm(takes, undo, attempts):
+    result = project_of(Checkout(takes, undo, attempts)).tried("*503*", "web -> bank: lose reply*")
+    assert (exact_ids_of(result), result.verdict.word) == ([], "passed")
+
+
+def test_a_request_that_starts_again_without_a_rollback_is_an_error():
+    result = project_of(Checkout(ROLLBACKS[0][0], (), 2)).tried("web -> bank: lose reply*")
+    assert exact_ids_of(result) == ["unsafe-retry:web:stock:INCRBY@POST-notes-_"]
+
+
+async def without_a_look(connect):
+    await request(connect, "POST", new_name())
+    await asyncio.sleep(1.8)
+
+
+@pytest.mark.parametrize(
+    ("write", "found"), [("RPUSH", ["repeated-job:worker:db:RPUSH@background"]), ("SADD", [])]
+)
+@pytest.mark.parametrize("experiment", ["*kill the worker after [RS]*", "web -> db: lose reply to*"])
+def test_a_job_that_comes_twice_is_judged_by_its_writes(experiment, write, found):
+    project = notes(Queueing.service(attempts=2), without_a_look, {"worker": worker(write)})
+    assert exact_ids_of(project.tried(experiment)) == found
+
+
+def test_a_late_reply_doubles_a_write():
+    result = notes(Web.service(attempts=2), without_a_look).tried("*hold reply to RPUSH")
+    assert exact_ids_of(result) == ["unsafe-retry:web:db:RPUSH@POST-notes-_"]
+
+
+def test_a_request_that_replaces_a_list_may_start_again():
+    class Replacing(Web):
+        async def post(self, name):
+            with suppress(OSError):
+                return await self.replace(name)
+            return await self.replace(name)
+
+        async def replace(self, name):
+            await self.db("UNLINK", name)
+            await self.db("RPUSH", name, "note")
+
+    assert exact_ids_of(notes(Replacing.service(), without_a_look).tried("*lose reply to*")) == []
+
+
+@pytest.mark.parametrize(("count", "careless"), [(4, 4), (6, 5), (12, 12)])
+def test_a_later_write_of_one_kind_gets_its_fault(count, careless):
+    class Several(Web):
+        async def post(self, name):
+            for number in range(1, count + 1):
+                db = Client(self.process, attempts=2 if number == careless else 1)
+                await db("RPUSH", name, f"note-{number:02}")
+
+    result = notes(Several.service(), without_a_look).tried("*lose reply to*")
+    assert [found.kind for found in result.findings] == ["unsafe-retry"]
+
+
+def test_a_write_in_an_unread_protocol_that_no_test_reads_is_named():
+    result = notes(Web.service(attempts=2, is_unread=True), without_a_look).tried("*lose reply to*")
+    assert unexplained_of(result) == ["unexplained:web:db@POST-notes-_:repeated-write"]
