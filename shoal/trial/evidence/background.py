@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from shoal.cluster.calls.entries import Call, Link, is_work, link_of
+from shoal.cluster.calls.entries import Call, Link, is_troubled, is_work, link_of
 from shoal.trial.evidence.jobs import Mark, Message
 from shoal.trial.evidence.sites import LONG_POLL_S, CallSite
 from shoal.trial.evidence.tree import CallTree
@@ -67,14 +68,19 @@ def find_periods(calls: Sequence[Call], exits: Mapping[str, Collection[float]], 
     tree = CallTree(calls)
     awaited = {(site.link, site.kind) for site in usual.sites if site.is_awaited}
     latest: dict[tuple[str, int, Link, str, int], Call] = {}
+    troubled: dict[str, float] = {}
     periods: Periods = {}
     for call in calls:
         key, container = usual.key_of(call), call.connection.caller_container
+        if is_troubled(call):
+            troubled[container] = call.began
         if not (call.kind and is_work(call)) or call.outcome != "ok" or key in awaited or call.fault:
             continue
         start = sum(at <= call.began for at in exits.get(container, ()))
         identity = container, start, *key, call.request_digest
         previous, latest[identity] = latest.get(identity), call
+        if previous and previous.began < troubled.get(container, -math.inf):
+            continue  # it may only be what the program does after each error
         if previous and not tree.parent_of(call) and (period_s := call.began - previous.began) >= LONG_POLL_S:
             periods[key] = min(period_s, periods.get(key, period_s))
     return periods

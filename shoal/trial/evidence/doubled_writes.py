@@ -151,7 +151,7 @@ class DoubledWriteFinder:
     def _examine(self, retry: Retry, work: Work) -> DoubledWrite | None:
         usual, (first, second) = self.baseline.usual, retry
         sent = self._repeated_calls(Retry(work.writes[first], work.writes[second]))
-        site = usual.site_at(sent.first, self._tree)
+        site = usual.site_at(sent.first, self._tree) or usual.site_at(sent.second, self._tree)
         if site is None or (first.repeat != "adds" and self._tells_nothing(first, site, work)):
             return None
         effect = second_effect(retry, self.run, usual)

@@ -70,17 +70,22 @@ class Work:
             examples = [writes[key] for writes in usual_writes if key in writes]
             if not examples:
                 continue
-            retry = self._equal_pair(calls, examples) or self._similar_pair(calls, examples)
-            if retry and not self._may_be_undone(retry, calls, examples):
-                yield retry
+            pairs = list(self._equal_pairs(calls, examples)) or self._similar_pairs(calls, examples)
+            yield from (retry for retry in pairs if not self._may_be_undone(retry, calls, examples))
+
+    def _key_of(self, call: Call) -> tuple[Link, str]:
+        """Return a call's link and kind. A driver's retry can have a script in place of its hash."""
+        link, kind = self.usual.key_of(call)
+        return link, "EVAL" if kind == "EVALSHA" else kind
 
     def _by_kind(self, writes: Writes) -> dict[tuple[Link, str], list[Call]]:
         groups: dict[tuple[Link, str], list[Call]] = {}
         for call in writes:
-            groups.setdefault(self.usual.key_of(call), []).append(call)
+            groups.setdefault(self._key_of(call), []).append(call)
         return groups
 
-    def _equal_pair(self, calls: Sequence[Call], examples: Sequence[Sequence[Call]]) -> Retry | None:
+    def _equal_pairs(self, calls: Sequence[Call], examples: Sequence[Sequence[Call]]) -> Iterator[Retry]:
+        """Yield each write that came again with the same bytes. Unread ones may only be a login."""
         digests = [Counter(call.request_digest for call in example) for example in examples]
         most = max(max(counts.values()) for counts in digests)
         is_new_in_each_run = max(sum(digests, Counter()).values()) == 1
@@ -88,34 +93,32 @@ class Work:
         for call in calls:
             equal[call.request_digest].append(call)
         for first, *later in equal.values():
-            if len(later) < (1 if is_new_in_each_run else most * self.runs):
-                continue
-            if not first.kind:  # equal bytes may only be a login, or the commit of other data
+            if not first.kind or len(later) < (1 if is_new_in_each_run else most * self.runs):
                 continue
             before = [call for call in (first, *later) if self._is_before_end_of_hit(call)]
             after = [call for call in later if call not in before]
             if before and after:
-                return Retry(before[-1], after[0])
-            if is_new_in_each_run or self.hit is None:
-                return Retry(first, later[0])
-        return None
+                yield Retry(before[-1], after[0])
+            elif is_new_in_each_run or self.hit is None:
+                yield Retry(first, later[0])
 
-    def _similar_pair(self, calls: Sequence[Call], examples: Sequence[Sequence[Call]]) -> Retry | None:
-        """Return a write and its repetition with other bytes, such as a new key or time."""
+    def _similar_pairs(self, calls: Sequence[Call], examples: Sequence[Sequence[Call]]) -> Iterator[Retry]:
+        """Yield each write that came again with other bytes, such as a new key or time."""
         most = self.runs * max(map(len, examples))
-        if not (self.has_succeeded and most < len(calls)):
-            return None
+        surplus = len({call.request_digest for call in calls} if calls[0].kind else calls) - most
+        if not self.has_succeeded or surplus <= 0:
+            return
         if self.hit is None:
-            return Retry(calls[0], calls[-1]) if calls[0].kind else None
-        before = [call for call in calls if self._is_before_end_of_hit(call)]
-        if not before or not self._is_hit_made_again():
-            return None
-        first = before[-1]
-        if not first.kind and first is not self.hit:
-            return None
-        later = (call for call in calls if call not in before and has_size_like(call, [first.request_size]))
-        second = next(later, None)
-        return Retry(first, second) if second else None
+            before = [call for call in calls[:1] if call.repeat in ("adds", "unknown")]
+        elif calls[0].kind:
+            before = list(filter(self._is_before_end_of_hit, calls)) if self._is_hit_made_again() else []
+        else:
+            before = [call for call in calls if call is self.hit]
+        for first in before[-surplus:]:
+            later = (call for call in calls if call.began > before[-1].began)
+            alike = (call for call in later if has_size_like(call, [first.request_size]))
+            if second := next(alike, None):
+                yield Retry(first, second)
 
     def _is_before_end_of_hit(self, call: Call) -> bool:
         """Return whether a write is the hit call, was made before it, or was made by its callee for it."""
@@ -131,9 +134,9 @@ class Work:
         assert hit is not None
         if not hit.may_write:
             return True
-        key = self.usual.key_of(hit)
+        key = self._key_of(hit)
         return any(
-            self.usual.key_of(commit) == key and commit.began > hit.began for commit in self.writes.values()
+            self._key_of(commit) == key and commit.began > hit.began for commit in self.writes.values()
         )
 
     def _may_be_undone(self, retry: Retry, calls: Sequence[Call], examples: Sequence[Sequence[Call]]) -> bool:
@@ -145,12 +148,12 @@ class Work:
         is_verbatim = first.request_digest == second.request_digest
         if len({call.request_digest for call in calls}) > (most if is_verbatim else 2 * most):
             return True
-        usual_keys = {self.usual.key_of(call) for example in self.examples for call in example}
+        usual_keys = {self._key_of(call) for example in self.examples for call in example}
         for other in self.writes:
             if other.began <= first.began or other in calls or not has_same_target(first, other):
                 continue
             verb = (verb_and_table(other) or [verb_of(other.kind)])[0].upper()
             is_reset = other.began < second.began and verb in _RESETS and first.repeat != "keyed"
-            if is_reset or self.usual.key_of(other) not in usual_keys:
+            if is_reset or self._key_of(other) not in usual_keys:
                 return True
         return False

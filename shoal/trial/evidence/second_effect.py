@@ -111,7 +111,7 @@ def _rests_on_first(retry: Retry, run: UserTestsResult) -> bool:
 
 def _reads_of_result(write: Call, run: UserTestsResult) -> list[Call]:
     """Return the last call to a write's server for each read of the tests, up to their next write."""
-    reads = []
+    reads: dict[int, Call] = {}
     for request in (request for request in run.requests if request.began > write.began):
         if request.may_write:
             break
@@ -121,8 +121,9 @@ def _reads_of_result(write: Call, run: UserTestsResult) -> list[Call]:
             if call.callee == write.callee and is_work(call) and call.outcome in ANSWERED
             if run.tree.root_of(call) is request
         ]
-        reads += own[-1:]
-    return reads
+        if own:  # of several polls, only the last one shows the result
+            reads[request.request_digest] = own[-1]
+    return list(reads.values())
 
 
 def _is_usual_reply(read: Call, usual: UsualCalls) -> bool | None:

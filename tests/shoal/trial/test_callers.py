@@ -146,12 +146,12 @@ def test_the_leftovers_of_one_selection_do_not_hide_the_error_of_the_next():
     assert result.verdict.word != "passed"
 
 
-def test_inside_the_tests_a_further_write_of_a_new_size_is_another_place():
-    sizes = 20, 20, 20, 20, 90, 90, 20
+def test_after_eight_writes_of_a_kind_only_a_new_size_and_the_last_write_get_sites():
+    sizes = *[20] * 9, 90, 90, 20, 20
     calls = [
         call(">db", "SET", at, at + 0.1, request_size=size, key_digest=at) for at, size in enumerate(sizes)
     ]
-    assert [site.skip for site in UsualCalls([run_of(*calls)] * 2).sites] == [0, 1, 2, 4]
+    assert [site.skip for site in UsualCalls([run_of(*calls)] * 2).sites] == [*range(8), 9, 12]
 
 
 def test_a_service_that_no_test_reaches_is_not_tested():

@@ -1,4 +1,4 @@
-"""A write that takes effect twice is reported although the tests pass. Right retries and rollbacks are not."""
+"""A doubled write is reported although the tests pass. Right retries and rollbacks are not."""
 
 import asyncio
 from contextlib import suppress

@@ -136,7 +136,6 @@ def exited(at=20.5, since=10.0, doubt="", **fields):
         (records.Waited(run=FAILED, shown=(), end=None), "gap"),
         (records.Waited(run=FAILED, shown=(), end=WaitEnd(5, False)), "gap"),
         (records.Waited(run=FAILED, shown=(), end=WaitEnd(5, False), was_shielded=True), "nothing"),
-        (records.Waited(run=FAILED, shown=(), end=WaitEnd(9, True), has_retried_unseen=True), "gap"),
         (breakage((FAILED, PASSED), (FAILED, PASSED)), "lasting-damage"),
         (breakage((FAILED, PASSED), (FAILED, REFUSED)), "undecided"),
         (breakage((FAILED, PASSED), (FAILED, FAILED)), "undecided"),

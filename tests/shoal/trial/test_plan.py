@@ -20,7 +20,7 @@ from shoal.trial.judge.conclusions import Measured
 from shoal.trial.judge.kinds import REMEDIES, new_finding
 from shoal.trial.judge.recorder import ResultRecorder
 from shoal.trial.options import TryCommandOptions
-from shoal.trial.plan.choice import independent_groups, plan_experiments
+from shoal.trial.plan.choice import NO_DURABILITY, independent_groups, plan_experiments
 from shoal.trial.plan.experiment import Method
 from shoal.trial.plan.layout import scenario_for_compose_project
 from shoal.trial.procedures.table import PROCEDURES
@@ -74,9 +74,13 @@ def test_only_a_link_that_cannot_be_read_gets_the_faults_of_packets_and_is_named
     assert [name for name in names(whole.experiments) if "drop everything" in name] == [
         "web -> mail: drop everything"
     ]
-    assert [(gap.what, gap.because) for gap in whole.not_tested] == [
+    assert [(gap.what, gap.because) for gap in whole.not_tested if gap.because != NO_DURABILITY] == [
         ("what the calls from web to mail leave half done", "Shoal cannot tell writes from reads in TLS")
     ]
+
+
+def test_the_loss_of_a_host_claims_nothing_about_its_data():
+    assert "whether db keeps its data in a power failure" in [gap.what for gap in plan().not_tested]
 
 
 def test_a_chosen_service_is_the_only_target():
