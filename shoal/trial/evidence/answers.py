@@ -65,7 +65,8 @@ def last_attempts(run: UserTestsResult, usual: UsualCalls) -> list[Call]:
 
 def declined_requests(run: UserTestsResult, usual: UsualCalls) -> list[Call]:
     """Return the requests whose unusual status, such as 409, stands for trouble and not for a result."""
-    hit_requests = {run.tree.root_of(call) for call in run.calls if call.fault}
+    # A fault of a whole service hits no single call, and can have touched any request.
+    hit_requests = {run.tree.root_of(call) for call in run.calls if call.fault} or set(run.requests)
     unusual = (
         request
         for request in last_attempts(run, usual)

@@ -68,7 +68,7 @@ def _effect_of_unknown_write(
         return SecondEffect.NONE
     if has_other_values:
         return SecondEffect.OTHER_REPLY
-    if first.kind and _names_its_result(first, usual):
+    if first.kind and _names_its_result(retry, usual):
         return SecondEffect.NONE
     return SecondEffect.UNSEEN if first.retry_key == second.retry_key else SecondEffect.OTHER_CONTENT
 
@@ -84,12 +84,14 @@ def _is_recognized(retry: Retry, usual: UsualCalls) -> bool:
     return first.is_empty and second.is_empty and is_fixed_text and second.digest != first.digest
 
 
-def _names_its_result(write: Call, usual: UsualCalls) -> bool:
+def _names_its_result(retry: Retry, usual: UsualCalls) -> bool:
     """Return whether a reply has an id or a count, which a second effect would have changed."""
+    write, again = retry
     reply = write.reply
     if reply is None or reply.is_empty or not reply.values:
         return False
-    if write.traits.has_paths and reply.size <= BARE_NUMBER_BYTES:
+    is_verbatim = (write.request_digest, write.retry_key) == (again.request_digest, again.retry_key)
+    if is_verbatim and write.traits.has_paths and reply.size <= BARE_NUMBER_BYTES:
         return True
     return all(call.reply and call.reply.values != reply.values for call in _usual_calls_like(write, usual))
 

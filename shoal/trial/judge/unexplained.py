@@ -171,11 +171,11 @@ def _describe_answers(harm: Harm, case: Case) -> str:
         return (
             f"{usual.kind_of(request) or 'a request'} was answered with {request.status or 'a refusal'}, and"
         )
-    if not all(map(usual.is_usual_answer, run.requests)) or refused:
+    if not all(map(usual.is_usual_answer, run.requests)):
         return "the last attempt of each request got an answer, but"
     if not all(request.kind for request in run.requests):
         return "each request got an answer, which Shoal cannot read, but"
-    return "no request got an error, but"
+    return "each request got a usual status, but"
 
 
 def _lasting_failure(harm: Harm, case: Case) -> tuple[str, str]:

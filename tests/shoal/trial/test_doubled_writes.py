@@ -6,8 +6,8 @@ from contextlib import suppress
 import pytest
 
 from shoal.trial.report.summary import try_report_lines
-from tests.shoal.trial.applications import Client, Queueing, Web, new_name, notes, request, worker
-from tests.shoal.trial.simulated import exact_ids_of, unexplained_of
+from tests.shoal.trial.applications import Client, Queueing, Web, new_name, notes, request, store, worker
+from tests.shoal.trial.simulated import Service, exact_ids_of, unexplained_of
 from tests.tools.known_truth.projects.model import PAYMENT_STYLES, ROLLBACKS, Checkout, Payment
 from tests.tools.known_truth.projects.payments import project_of
 
@@ -32,6 +32,11 @@ def test_a_repeated_post_is_named_whatever_it_answers_until_she_accepts_it(answe
     assert paid("header", "none", answer, accepted=(CHARGE,)).verdict.word == "passed"
 
 
+@pytest.mark.parametrize("answer", ["word", "id"])
+def test_a_repeated_grpc_method_needs_a_key_whatever_it_answers(answer):
+    assert [paid("grpc", key, answer).verdict.word for key in ("same", "none")] == ["passed", "undecided"]
+
+
 def test_a_store_that_has_added_twice_fails_the_run():
     (found,) = paid("transaction", "none").findings
     assert (found.id, found.fails_run) == (
@@ -46,6 +51,27 @@ def test_a_store_that_has_added_twice_fails_the_run():
 def test_a_rollback_is_no_harm(takes, undo, attempts):
     result = project_of(Checkout(takes, undo, attempts)).tried("*503*", "web -> bank: lose reply*")
     assert (exact_ids_of(result), result.verdict.word) == ([], "passed")
+
+
+@pytest.mark.parametrize("experiment", ["web -> bank: lose each LLEN", "bank: kill"])
+def test_a_rollback_is_no_harm_where_other_requests_are_refused_too(experiment):
+    class Selling(Web):
+        async def post(self, name):
+            await self.db("SADD", name, "taken")
+            with suppress(OSError):
+                await Client(self.process, "bank")("LLEN", name)
+                if not name.endswith("0"):
+                    return
+            await self.db("SADD", name, "given")
+            raise FileExistsError
+
+    async def tests(connect):
+        await asyncio.sleep(0.6)
+        with suppress(ConnectionError):
+            await request(connect, "POST", f"{new_name()}0")
+        await request(connect, "POST", f"{new_name()}1")
+
+    assert exact_ids_of(notes(Selling.service(), tests, {"bank": Service(store)}).tried(experiment)) == []
 
 
 def test_a_request_that_starts_again_without_a_rollback_is_an_error():

@@ -119,6 +119,9 @@ PAYMENT_STYLES = {
     "set": "",
     "member": "",
     "script": "EVAL",
+    "retryable write": "charges",
+    "filter": "charges",
+    "grpc": "Charge",
 }
 """The ways in which a server recognizes a payment by its key, each with a word of its call."""
 
@@ -131,7 +134,7 @@ class Payment:
     key: str
     """With "new", each attempt draws its own key. With "none", there is no key. "same" is right."""
     answer: str = "empty"
-    """What an HTTP server says: "empty", a "word" that never changes, or the "id" of the charge."""
+    """What a server of HTTP or gRPC says: "empty", a "word" that never changes, or the "id" of the charge."""
     service = "web"
 
     def bug(self):

@@ -7,7 +7,12 @@ import struct
 from contextlib import closing, suppress
 from functools import partial
 
+import hpack
+from hyperframe.frame import DataFrame, HeadersFrame
+
+from shoal.node.calls.detection import HTTP2_PREFACE
 from shoal.node.programs.resolve import NameNotResolved, address_of
+from tests.node.calls import mongodb_messages
 from tests.shoal.trial import applications as app
 from tests.shoal.trial.simulated import Service, SimulatedProject
 from tests.tools.known_truth.projects.model import Checkout
@@ -47,6 +52,8 @@ COMMANDS = {
         "{key}",
     ),
 }
+UPDATES = ("retryable write", "filter")
+"""The styles of MongoDB."""
 WITHOUT_KEY = {
     "set": ("INCRBY", "{order}", "5"),
     "member": ("LPUSH", "charges", "{order}"),
@@ -58,10 +65,10 @@ def project_of(part):
     """Return a project with a Payment or a Checkout."""
     if isinstance(part, Checkout):
         services = {"stock": _server(_serve_redis, None), "bank": _server(_serve_http, part.payment)}
-    elif part.style in REQUESTS:
-        services = {"bank": _server(_serve_http, part)}
     else:
-        services = {"bank": _server(_serve_sql if part.style in STATEMENTS else _serve_redis, part)}
+        servers = dict.fromkeys(REQUESTS, _serve_http) | dict.fromkeys(STATEMENTS, _serve_sql)
+        servers |= dict.fromkeys(COMMANDS, _serve_redis) | dict.fromkeys(UPDATES, _serve_mongodb)
+        services = {"bank": _server((servers | {"grpc": _serve_grpc})[part.style], part)}
     services["web"] = Service(lambda process, volume: _Web(part, process, volume).run())
     return SimulatedProject(services, _check_status)
 
@@ -101,6 +108,10 @@ class _Web(app.Web):
             ask = partial(_ask_http, REQUESTS[payment.style] if key else ("POST /charges", "", "{order}"))
         elif payment.style in STATEMENTS:
             ask = partial(_ask_sql, STATEMENTS[payment.style])
+        elif payment.style in UPDATES:
+            ask = partial(_ask_mongodb, payment.style)
+        elif payment.style == "grpc":
+            ask = _ask_grpc
         else:
             ask = partial(_ask_redis, (COMMANDS if key else WITHOUT_KEY)[payment.style])
         await self.talk("bank", ask, order=order, key=key)
@@ -144,6 +155,41 @@ async def _ask_redis(command, stream, values):
     await stream.write(
         (f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)).encode()
     )
+    await read_segment(stream)
+
+
+async def _ask_mongodb(style, stream, values):
+    update = {"q": {"_id": values["order"]}, "u": {"$inc": {"total": 5}}}
+    command = {"update": "charges", "updates": [update]}
+    if values["key"] and style == "filter":
+        update["q"]["last"], update["u"]["$set"] = {"$ne": values["key"]}, {"last": values["key"]}
+    elif values["key"]:
+        command |= {"lsid": {"id": values["key"]}, "txnNumber": 1}
+    await stream.write(mongodb_messages.message(command))
+    await read_segment(stream)
+
+
+def _grpc_frames(headers, content, trailers=()):
+    encoder = hpack.Encoder()
+    frames = [
+        HeadersFrame(
+            1,
+            encoder.encode([*headers, ("content-type", "application/grpc")], huffman=False),
+            flags=["END_HEADERS"],
+        ),
+        DataFrame(1, struct.pack("!BI", 0, len(content)) + content),
+    ]
+    if trailers:
+        frames.append(HeadersFrame(1, encoder.encode(trailers), flags=["END_HEADERS"]))
+    frames[-1].flags.add("END_STREAM")
+    return b"".join(frame.serialize() for frame in frames)
+
+
+async def _ask_grpc(stream, values):
+    headers = [(":method", "POST"), (":path", "/shop.Bank/Charge")]
+    if values["key"]:
+        headers.append(("idempotency-key", values["key"]))
+    await stream.write(HTTP2_PREFACE + _grpc_frames(headers, b"\n\7" + values["order"].encode()))
     await read_segment(stream)
 
 
@@ -194,6 +240,20 @@ async def _serve_sql(payment, volume, stream):
         else:
             reply = message(b"C", b"INSERT 0 0\0" if verb == b"INSERT" else b"UPDATE 0\0")
         await stream.write(reply + message(b"Z", state))
+
+
+async def _serve_mongodb(payment, volume, stream):
+    _, is_new = _book(await read_segment(stream), volume)
+    await asyncio.sleep(app.WORK_S)
+    count = int(is_new or payment.style == "retryable write")  # then the server repeats its first reply
+    await stream.write(mongodb_messages.message({"n": count, "nModified": count, "ok": 1}, response_to=1))
+
+
+async def _serve_grpc(payment, volume, stream):
+    charge, _ = _book(await read_segment(stream), volume)
+    await asyncio.sleep(app.WORK_S)
+    content = {"empty": b"", "word": b"\x08\1", "id": b"\n\7" + charge.encode()}[payment.answer]
+    await stream.write(_grpc_frames([(":status", "200")], content, [("grpc-status", "0")]))
 
 
 async def _serve_redis(_, volume, stream):
