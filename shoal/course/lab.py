@@ -202,6 +202,8 @@ class Lab(Struct, frozen=True, kw_only=True):
     packages: str | tuple[str, ...] = ()
     """The Python packages that containers can install: a list, or a requirements file in the lab's folder."""
     tests: LabTests | None = None
+    hidden_files: tuple[str, ...] = ()
+    """The hidden files and folders that the grader, or from starter/ a student, may get."""
     cluster: Scenario | None = None
     """The initial state for docker commands. For a Dockerfile, each condition sets it up anew."""
     facts: dict[str, str] = msgspec.field(default_factory=dict)

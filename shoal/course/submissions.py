@@ -180,7 +180,7 @@ class _SubmissionFileSelector:
         }
         for name in (*chosen, *(name for name in wanted if self._is_starter(others.get(name), name))):
             others.pop(name, None)
-        return self._read_within_limits(chosen, others, may_omit=answer is not None)
+        return self._read_within_limits(chosen, others, may_omit=answer is not None or self._is_build_context)
 
     def _choose_answer(self, wanted: Sequence[str]) -> tuple[_Copy | None, _Copy | None]:
         """Return the answer file. If that is a binary, return the student's source first, and the binary."""

@@ -34,7 +34,7 @@ from shoal.course.grade import Examine, Grade, run_lab_checks
 from shoal.course.job import GradingJob
 from shoal.course.lab import Lab, LabError
 from shoal.course.lab_clusters import is_cluster_of_seed, may_have_work
-from shoal.course.loading.lab_files import STARTER, read_folder, with_lab_folder
+from shoal.course.loading.lab_files import STARTER, read_starter_files, with_lab_folder
 from shoal.course.loading.load import LABS, LabFile, find, load, read_text
 from shoal.course.programs import prepare_programs
 from shoal.course.students import (
@@ -121,7 +121,7 @@ class StudentLabFolder:
         self._write_student_file(str(name), cluster)
         kept_texts = write_generated_files(self.folder, {TEXT: text.encode()})
         if lab.submission:
-            self._copy_starter_folder()
+            self._copy_starter_folder(lab)
         starters = (STARTERS / ("commands" if lab.cluster else language or LANGUAGES[0])).glob("*.*")
         files = {} if lab.submission else {path.name: read_text(path) for path in starters}
         if lab.facts:
@@ -157,13 +157,12 @@ class StudentLabFolder:
         path = self.folder / STUDENT
         return parse_key_value_lines(path.read_bytes()).get("cluster") if path.is_file() else None
 
-    def _copy_starter_folder(self) -> None:
+    def _copy_starter_folder(self, lab: Lab) -> None:
         """Copy those of the teacher's starter files that the student's folder lacks."""
-        if (starter := self.source / STARTER).is_dir():
-            for name in read_folder(starter):
-                if not os.path.lexists(self.folder / name):
-                    (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
-                    shutil.copy(starter / name, self.folder / name)
+        for name in read_starter_files(self.source, lab.hidden_files):
+            if not os.path.lexists(self.folder / name):
+                (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copy(self.source / STARTER / name, self.folder / name)
 
     def create_grading_job(self, *seeds: int, builds_kernel: bool = True) -> GradingJob:
         """Create a GradingJob for the work in this folder. If no seeds are given, use the student's seed."""

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import hashlib
-import re
 import shutil
+import sys
 import threading
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
@@ -15,7 +15,7 @@ from pathlib import Path
 from shoal.advice.packages import install_command
 from shoal.course.guest import packages
 from shoal.course.guest.images import LabImage, fetch_lab_images, images_for_submission
-from shoal.course.guest.messages import SYSTEM_PYTHON, GuestSetup
+from shoal.course.guest.messages import GuestSetup
 from shoal.course.lab import Lab
 from shoal.course.loading.lab_files import requirements_of
 from shoal.course.loading.load import FILE, LabFile
@@ -30,6 +30,7 @@ from shoal.guest.modes import detect_jail_method
 from shoal.guest.progress import Progress
 from shoal.linux import jail
 from shoal.machine.architecture import why_no_guest_kernel
+from shoal.node.edge.builtin_images.interpreter import PythonInterpreter, probe_interpreter
 from shoal.node.edge.builtin_images.programs import find_init_program
 from shoal.node.edge.builtin_images.root_trees import IMAGES_CACHE
 from shoal.node.edge.builtin_images.small_images import RECIPES
@@ -40,6 +41,7 @@ DATE = 1_767_225_600
 """1 January 2026, as in a simulation."""
 BASIC_IMAGES = ("alpine", "host")
 """Checks run alpine. "host" brings the parts of /etc that the programs in /usr need."""
+SYSTEM_PYTHON = Path("/usr/bin/python3")
 _fetching = threading.Lock()
 
 
@@ -78,7 +80,7 @@ def _fetch_supplies(file: LabFile) -> LabSupplies:
     if allowed:
         targets = {
             packages.OWN_PYTHON,
-            *_system_python(),
+            packages.PythonTarget(int(_python_of_built_in_image().version.partition(".")[2])),
             *(found for image in images for found in image.pythons),
         }
         wheels = packages.fetch_wheels(allowed, targets, progress)
@@ -91,9 +93,13 @@ def _fetch_supplies(file: LabFile) -> LabSupplies:
     return LabSupplies(tuple(images), tuple(archives))
 
 
-def _system_python() -> Iterator[packages.PythonTarget]:
-    if found := re.fullmatch(r"python3\.(\d+)", Path(SYSTEM_PYTHON).resolve().name):
-        yield packages.PythonTarget(int(found[1]))
+def _python_of_built_in_image() -> PythonInterpreter:
+    """Return Shoal's own Python, as a student's cluster has it, but without its virtual environment."""
+    python = probe_interpreter(Path(sys.executable).resolve())
+    # The guest sees its whole installation, which must have nothing else of the teacher.
+    if (python.editable or Path(python.home).parent.name == ".local") and SYSTEM_PYTHON.exists():
+        return probe_interpreter(SYSTEM_PYTHON)
+    return python
 
 
 def _boot_without_images(progress: Progress) -> BootConfig:
@@ -134,11 +140,13 @@ def prepare_boot(
             raise
     archives += [system.pack_program_archive(name, path) for name, path in programs.items()]
     layers = {path: None for image in images for path in map(Path, image.archives)}
-    # Neither /opt nor the teacher's Python environment, which built-in images show on a live cluster.
+    # Neither all of /opt nor the teacher's virtual environment, which built-in images show on a live cluster.
     shared = [folder for folder in jail.FOLDERS if Path(folder).is_dir() and not Path(folder).is_symlink()]
     archives += pack_owned_folders(shared)
-    if Path(SYSTEM_PYTHON).exists():
-        archives += pack_pip(Path(SYSTEM_PYTHON))
+    python = _python_of_built_in_image()
+    archives += pack_pip(python.executable)
+    if not any(map((installation := Path(python.home).parent).is_relative_to, shared)):
+        shared.append(str(installation))
     paths = [*bare.archives, *(archive.path for archive in archives), *layers]
     setup = GuestSetup(
         lab.cluster,
@@ -147,6 +155,7 @@ def prepare_boot(
         folder,
         files,
         lab.images,
+        str(python.executable),
     )
     return BootConfig(bare.kernel, paths, shared, date=DATE), setup
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pickle
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import TypeVar
 
 import msgspec
@@ -13,6 +13,7 @@ from shoal.decoding import prepared
 from shoal.guest.machine import GuestExitedEarly, GuestMachine
 from shoal.guest.messages import Data, Serve
 from shoal.guest.missing import has_ended_a_program
+from shoal.node.model.gaps import Gap
 from shoal.scenario.worlds.testbed import Unsupported
 
 MESSAGE_BYTES_MAX = 8 << 20
@@ -41,9 +42,14 @@ def ask(machine: GuestMachine, request: object, kind: type[Reply]) -> Reply:
         raise GuestFailed(f"with real programs, {error}") from None
 
 
-def describe_gaps(gaps: MetGaps) -> tuple[str, ...]:
-    """Return a sentence for each gap that can have harmed the submission."""
-    return gaps.sentences + tuple(
-        f"the guest kernel lacks {missing.what}, which {missing.program} has asked for"
+def harmful_gaps(gaps: MetGaps) -> tuple[Gap, ...]:
+    """Return each gap that can have harmed the submission."""
+    return gaps.certain + tuple(
+        Gap("lacking", f"the guest kernel lacks {missing.what}, which {missing.program} has asked for")
         for missing in filter(has_ended_a_program, gaps.kernel_features)
     )
+
+
+def as_lacking(sentences: Iterable[str]) -> tuple[Gap, ...]:
+    """Return a gap for each sentence about a tool that the grader lacks."""
+    return tuple(Gap("lacking", sentence) for sentence in sentences)

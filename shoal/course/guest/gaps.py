@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping
 
 from shoal.course.checks.cluster_checks import describe_missing_image
 from shoal.node.errors import InvalidParameter
+from shoal.node.model.gaps import Gap
 from shoal.node.model.reference import ImageReference, parse_image_reference
 from shoal.node.runtime import catalogue
 
@@ -63,21 +64,28 @@ class GapRecord:
                 if name and is_specific and self._is_imitated(name):
                     self._images_of_containers[str(fields["id"])] = str(name)
 
-    def describe(self, dead_containers: Collection[str], missed_packages: Collection[str]) -> Iterator[str]:
-        """Yield a sentence for each gap. ``dead_containers`` are the ids of those that had an error."""
+    def find(self, dead_containers: Collection[str], missed_packages: Collection[str]) -> Iterator[Gap]:
+        """Yield each gap. ``dead_containers`` are the ids of those that had an error."""
         # The name of an image that the answer builds is no request to a registry, even if the build fails.
         missing = [name for name in self._missing_images if name not in self._build_tags]
         for name in missing:
-            yield f"{describe_missing_image(name)} ({REMEDY.format('images')})"
+            yield Gap("lacking", describe_missing_image(name), REMEDY.format("images"))
         if self._has_unsupported_build and not missing:
-            yield "a build needs BuildKit or a download, which the grader lacks"
+            yield Gap("lacking", "a build needs BuildKit or a download, which the grader lacks")
         for name in dict.fromkeys(self._imitations(dead_containers)):
             remedy = NOT_FETCHED if str(_parsed(name)) in self._listed else REMEDY.format("images")
-            yield f"the grader has only an imitation of the image {name} ({remedy})"
+            yield Gap("lacking", f"the grader has only an imitation of the image {name}", remedy)
         for name in missed_packages:
-            yield f"the grader has no fitting version of the package {name} ({REMEDY.format('packages')})"
+            what = f"the grader has no fitting version of the package {name}"
+            yield Gap("lacking", what, REMEDY.format("packages"))
         for name in list(self._missed_names)[:1]:  # the others are mostly its variants and mirrors
-            yield f"the grader has no internet, and a container has asked for {name}"
+            yield Gap("lacking", f"the grader has no internet, and a container has asked for {name}")
+
+    @property
+    def has_used_built_in_python(self) -> bool:
+        """Whether an image is built on the grader's own Python."""
+        names = filter(None, map(_parsed, self._built_in_bases))
+        return any(name.repository_name == "python" for name in names)
 
     def _imitations(self, dead_containers: Collection[str]) -> Iterator[str]:
         """Yield the imitations that have run the student's own code, or under which a container has died."""

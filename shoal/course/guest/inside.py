@@ -20,7 +20,8 @@ from shoal.course import shell
 from shoal.course.checks.dead_containers import find_deaths
 from shoal.course.guest import package_index
 from shoal.course.guest.gaps import GapRecord
-from shoal.course.guest.messages import LAB_FOLDER, SYSTEM_PYTHON, WHEELS, GuestSetup, MetGaps
+from shoal.course.guest.messages import LAB_FOLDER, WHEELS, GuestSetup, MetGaps
+from shoal.course.guest.old_python import gaps_of_old_python
 from shoal.course.submissions import write_files
 from shoal.guest.inside.device import GuestToHostConnection
 from shoal.guest.inside.layers import install_image_layers
@@ -65,9 +66,15 @@ class LabGuest:
         self.testbed.crash_logs.scan_new_lines()
         output = await self.testbed.read_container_output(others=True, with_lines=False)
         dead = [death.container_id for death in find_deaths(output) if death.exit.is_error]
-        packages = self.index.missed_packages(has_failed_build=self.gaps.last_build == "step failed")
+        has_failed_build = self.gaps.last_build == "step failed"
+        packages = self.index.missed_packages(has_failed_build=has_failed_build)
+        if has_failed_build or dead:
+            packages += self.index.packages_in_conflict()
+        found = list(self.gaps.find(dead, dict.fromkeys(packages)))
+        if self.gaps.has_used_built_in_python and self.gaps.last_build != "mistake":
+            found += gaps_of_old_python(self.setup.python, self.setup.files)
         features = self.device.missing_kernel_features(0.0) if with_kernel else ()
-        return MetGaps(tuple(self.gaps.describe(dead, packages)), features)
+        return MetGaps(tuple(found), features)
 
     def lay_out_files(self) -> None:
         """Write the files of the lab and the submission, and give the student's user the hosts' sockets."""
@@ -126,8 +133,7 @@ def serve_lab(
 
 def _cluster_options(setup: GuestSetup) -> ClusterOptions:
     settings = {"idle_pause_s": str(IDLE_PAUSE_S)} | node_settings_of(setup.cluster)
-    if os.path.exists(SYSTEM_PYTHON):
-        settings["python"] = SYSTEM_PYTHON
+    settings["python"] = setup.python
     if WHEELS.exists():
         settings["host_ports"] = json.dumps([package_index.PORT])
         settings["container_environment"] = json.dumps(package_index.ENVIRONMENT)

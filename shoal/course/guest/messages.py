@@ -11,14 +11,13 @@ from pathlib import Path
 
 from shoal.guest.messages import Image, MissingKernelFeature
 from shoal.judge.verdict import Verdict
+from shoal.node.model.gaps import Gap
 from shoal.scenario.schema.model import Scenario
 
 LAB_FOLDER = Path("/lab")
 WHEELS = Path("/shoal/wheels")
 TESTS_PYTHON = Path("/shoal/tests")
 """The virtual environment of the teacher's tests."""
-SYSTEM_PYTHON = "/usr/bin/python3"
-"""The interpreter of the built-in image python. It lacks Shoal's packages."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,13 +32,15 @@ class GuestSetup:
     files: Mapping[str, bytes]
     listed_images: tuple[str, ...]
     """The lab's key `images`."""
+    python: str
+    """The interpreter of the built-in image python."""
 
 
 @dataclass(frozen=True, slots=True)
 class MetGaps:
     """What a submission has asked for, and the guest lacks."""
 
-    sentences: tuple[str, ...] = ()
+    certain: tuple[Gap, ...] = ()
     kernel_features: tuple[MissingKernelFeature, ...] = ()
     """Only the machine outside can tell whether a real kernel would have had them."""
 

@@ -9,10 +9,13 @@ from __future__ import annotations
 
 import email
 import html
+import re
 import threading
 import zipfile
+from email.message import Message
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from operator import eq, ge, gt, le, lt, ne
 from pathlib import Path
 from urllib.parse import quote, unquote
 
@@ -30,6 +33,7 @@ ENVIRONMENT = (
 """The variables that lead the installers in a container to the index."""
 INSTALLERS = ("pip", "setuptools", "wheel")
 """Images have these packages already, and many Dockerfiles upgrade them. So every index offers them."""
+_COMPARISONS = {"==": eq, "!=": ne, "<": lt, "<=": le, ">": gt, ">=": ge}
 PROJECTS_MAX = 1000
 """The submission chooses the names. Further ones are still served, but not recorded as missed."""
 
@@ -42,6 +46,7 @@ class PackageIndex:
         self._asked: dict[str, None] = {}
         """The projects whose list of files was requested, the latest last."""
         self._fetched: set[str] = set()
+        self._fetched_wheels: dict[Path, None] = {}
 
     def missed_packages(self, *, has_failed_build: bool) -> list[str]:
         """Return the packages of which pip has read the list of files, and has then taken none.
@@ -51,6 +56,20 @@ class PackageIndex:
         last = list(self._asked)[-1:] if has_failed_build else []
         unused = [name for name in self._asked if name not in self._fetched]
         return [name for name in unused if name not in INSTALLERS or name in last]
+
+    def packages_in_conflict(self) -> list[str]:
+        """Return the fetched packages that rule out a fetched version of another.
+
+        pip then goes back through their older versions, which a full index has, and this one lacks.
+        """
+        versions = [(_project_of(wheel), wheel.name.split("-")[1]) for wheel in self._fetched_wheels]
+        return [
+            _project_of(wheel)
+            for wheel in self._fetched_wheels
+            for requirement in _metadata_of(wheel).get_all("Requires-Dist", [])
+            for project, version in versions
+            if project == project_name_of(requirement) and not surely_allows(requirement, version)
+        ]
 
     def answer(self, path: str) -> tuple[str, bytes] | None:
         """Return the content type and the body for a request's path; None if there is no such thing."""
@@ -66,6 +85,7 @@ class PackageIndex:
                 return ("text/html", page.encode()) if wheels else None
             case ["files", name] if name in self._wheels:
                 self._fetched.add(_project_of(self._wheels[name]))
+                self._fetched_wheels[self._wheels[name]] = None
                 return "application/octet-stream", self._wheels[name].read_bytes()
         return None
 
@@ -100,10 +120,40 @@ def _project_of(wheel: Path) -> str:
     return project_name_of(wheel.name.partition("-")[0])
 
 
-def _link_to(wheel: Path) -> str:
-    """Return a wheel's link, with the versions of Python that it needs. An older Python then skips it."""
+def _metadata_of(wheel: Path) -> Message:
     with zipfile.ZipFile(wheel) as archive:
         name = min((name for name in archive.namelist() if name.endswith(".dist-info/METADATA")), key=len)
-        needed = email.message_from_bytes(archive.read(name)).get("Requires-Python")
+        return email.message_from_bytes(archive.read(name))
+
+
+def surely_allows(requirement: str, version: str) -> bool:
+    """Return whether a version meets a requirement. False if that takes more than comparing numbers.
+
+    >>> [surely_allows("lib (>=2.1,!=2.3.*,<3); os_name=='nt'", v) for v in ("2.1.0", "2.3.1", "3", "2.2b1")]
+    [True, False, False, False]
+    >>> [surely_allows("lib~=1.4.2", version) for version in ("1.4.10", "1.5")]
+    [True, False]
+    """
+    for sign, limit in re.findall(r"([<>=!~]=?=?)\s*([^\s,)]+)", requirement.partition(";")[0]):
+        plain = limit.removesuffix(".*")
+        if not all(re.fullmatch(r"\d+(\.\d+)*", text) for text in (plain, version)):
+            return False
+        found, wanted = ([*map(int, text.split("."))] for text in (version, plain))
+        length = len(wanted)
+        found, wanted = found + [0] * (length - len(found)), wanted + [0] * (len(found) - length)
+        if plain != limit:
+            found, wanted = found[:length], wanted[:length]
+        if sign == "~=":
+            is_met = found >= wanted and found[: length - 1] == wanted[: length - 1]
+        else:
+            is_met = sign in _COMPARISONS and _COMPARISONS[sign](found, wanted)
+        if not is_met:
+            return False
+    return True
+
+
+def _link_to(wheel: Path) -> str:
+    """Return a wheel's link, with the versions of Python that it needs. An older Python then skips it."""
+    needed = _metadata_of(wheel).get("Requires-Python")
     attribute = f' data-requires-python="{html.escape(needed)}"' if needed else ""
     return f'<a href="/files/{quote(wheel.name)}"{attribute}>{html.escape(wheel.name)}</a>\n'

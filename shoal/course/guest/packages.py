@@ -1,21 +1,24 @@
 """Fetches the Python packages that a lab allows, once, and installs those of its tests.
 
-pip runs on this machine, so it uses the teacher's own index, proxy and certificates.
+pip runs on this machine, so it uses the teacher's own index, proxy and certificates. Without the
+internet, it uses only those of her sources that are on this machine.
 """
 
 from __future__ import annotations
 
 import hashlib
 import importlib.metadata
+import os
 import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 
 import msgspec
 
+from shoal.course.guest.local_sources import local_pip_environment
 from shoal.course.guest.messages import TESTS_PYTHON, WHEELS
 from shoal.course.guest.package_index import INSTALLERS
 from shoal.course.lab import LabError
@@ -26,9 +29,14 @@ from shoal.guest.kernel.build import CACHE
 from shoal.guest.progress import Progress
 from shoal.node.edge.builtin_images.layers import build_folder_once, cache_key
 from shoal.scenario.docker.commands import last_line
+from shoal.scenario.files.node_settings import has_internet
 
 GLIBC_MINOR_MAX = 28
 """Wheels may need the glibc of Debian 10, on which the oldest images in use are based."""
+OFFLINE = (
+    "SHOAL_NODE_INTERNET is false, and neither the cache nor a source of pip on this machine has it. "
+    "Grade once without that variable, or name a folder of wheels in PIP_FIND_LINKS"
+)
 REPORTERS = Path(__file__).parents[1] / "image" / "reporters"
 _PIP = """
 import ensurepip, glob, importlib.util, os, platform, runpy, sys, sysconfig
@@ -72,50 +80,62 @@ def fetch_wheels(requirements: Sequence[str], targets: Collection[PythonTarget],
 
     The requirements need not agree, and each has to exist only for one of the Pythons.
     """
-    ordered = sorted(set(targets))
+    ordered, is_online = sorted(set(targets)), has_internet()
 
     def fetch(folder: Path) -> None:
         versions = ", ".join(dict.fromkeys(f"3.{target.minor}" for target in ordered))
         progress.log(f"Fetching the lab's packages for Python {versions}, once.")
-        failures = [_download(requirements, target, folder) for target in ordered]
+        variables = os.environ if is_online else local_pip_environment(os.environ, _pip_configuration())
+        failures = [_download(requirements, target, folder, variables) for target in ordered]
         for requirement in requirements:
             if all(requirement in failed for failed in failures):  # it may be published only as source
-                if error := _run_pip("", "wheel", f"--wheel-dir={folder}", "--", requirement):
-                    raise LabError(f'the package "{requirement}" cannot be fetched: {error}')
+                if error := _run_pip("", variables, "wheel", f"--wheel-dir={folder}", "--", requirement):
+                    raise LabError(
+                        f'the package "{requirement}" cannot be fetched: {error if is_online else OFFLINE}'
+                    )
                 for target in ordered:
-                    _download([requirement], target, folder)
+                    _download([requirement], target, folder, variables)
         for target in ordered:
-            _download(INSTALLERS, target, folder)
+            _download(INSTALLERS, target, folder, variables)
 
     key = hashlib.sha256(repr((sorted(requirements), ordered)).encode()).hexdigest()[:16]
-    return build_folder_once(CACHE / "lab-packages" / key, fetch)
+    folder = CACHE / "lab-packages" / key
+    if not (is_online or folder.is_dir()):  # local sources may lack wheels that a later run can fetch
+        folder = folder.with_name(f"{key}-local")
+    return build_folder_once(folder, fetch)
 
 
-def _download(requirements: Sequence[str], target: PythonTarget, folder: Path) -> list[str]:
+def _download(
+    requirements: Sequence[str], target: PythonTarget, folder: Path, variables: Mapping[str, str]
+) -> list[str]:
     """Download the wheels of requirements with their dependencies. Return the requirements that have none."""
     options = "--only-binary=:all:", f"--dest={folder}", f"--find-links={folder}", *target.pip_options
-    if not _run_pip(f"3.{target.minor}.0", "download", *options, "--", *requirements):
+    if not _run_pip(f"3.{target.minor}.0", variables, "download", *options, "--", *requirements):
         return []
     if len(requirements) == 1:
         return list(requirements)
     # Versions that contradict each other usually stand side by side.
-    return _download(requirements[::2], target, folder) + _download(requirements[1::2], target, folder)
+    halves = requirements[::2], requirements[1::2]
+    return [failed for half in halves for failed in _download(half, target, folder, variables)]
 
 
-def _run_pip(version: str, *arguments: str) -> str:
+def _call_pip(
+    version: str, variables: Mapping[str, str], *arguments: str
+) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "-P", "-c", _PIP, version, "--disable-pip-version-check", "--no-input"]
+    return subprocess.run(  # noqa: S603 - no shell
+        [*command, *arguments], env=variables, capture_output=True, text=True, errors="replace", check=False
+    )
+
+
+def _run_pip(version: str, variables: Mapping[str, str], *arguments: str) -> str:
     """Run pip. Return its error, or "" if it has succeeded."""
-    command = [
-        sys.executable,
-        "-P",
-        "-c",
-        _PIP,
-        version,
-        "--disable-pip-version-check",
-        "--no-input",
-        *arguments,
-    ]
-    done = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)  # noqa: S603
+    done = _call_pip(version, variables, *arguments)
     return last_line(done.stderr) or f"pip has exited with code {done.returncode}" if done.returncode else ""
+
+
+def _pip_configuration() -> str:
+    return _call_pip("", os.environ, "config", "list").stdout
 
 
 def pack_wheels(folder: Path) -> CachedArchive:
@@ -165,7 +185,7 @@ def write_reporters(site: Path) -> None:
 def _install(requirements: Sequence[str], wheels: Path | None, site: Path) -> None:
     with tempfile.TemporaryDirectory(dir=site.parent) as target:
         options = "--no-index", f"--find-links={wheels}", f"--target={target}", "--no-compile"
-        if error := _run_pip("", "--isolated", "install", *options, "--", *requirements):
+        if error := _run_pip("", os.environ, "--isolated", "install", *options, "--", *requirements):
             raise LabError(
                 f'the packages of the tests cannot be installed ({error}): list them under "tests"'
             )

@@ -4,5 +4,7 @@ grading.py is the entry. grader.py boots the guest, has the images built, and ta
 teacher's tests, and each try of every other condition, start from that snapshot, so each replays alone.
 
 In the guest, in_guest.py builds and plays, and teacher_command.py runs the teacher's command. reporters/ run
-inside her Python, and results.py turns what they report into verdicts.
+inside her Python, and results.py turns what they report into verdicts. work_folder.py lays out their files,
+and engine_proxy.py keeps those of the lab out of the student's images. If the tests have read a submitted
+program, they run a second time, with guarded_copies.py.
 """

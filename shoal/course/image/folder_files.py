@@ -3,13 +3,21 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Collection, Iterator
+import re
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import PurePosixPath
 
+from shoal.course.image.guarded_copies import language_of
 from shoal.course.lab import Lab
+from shoal.course.loading.load import LabFile
+from shoal.node.model.gaps import Gap
 
 BUILD_INPUTS = ("requirements.txt", ".dockerignore")
 """A lab may have these files for its own use, and most submissions need theirs."""
+PYTEST_SETTINGS = ("pytest.toml", "pytest.ini", ".pytest.ini", "pyproject.toml", "tox.ini", "setup.cfg")
+"""The files in which pytest looks for its settings, in its order."""
+_TEST_OR_TEXT = re.compile(r"test[_s.].*|.*_test\..*|conftest\.py|.*\.md|README.*|LICENSE.*")
+"""Matches the names of the files that no program of a student needs."""
 
 
 def lab_files_for_tests(lab: Lab, files: Collection[str]) -> tuple[str, ...]:
@@ -33,3 +41,47 @@ def files_that_take_over(submitted: Collection[str], lab_files: Collection[str])
         is_package_of_lab = stem == "__init__" and path.parent in (modules | packages)
         if stem == "conftest" or is_package_of_lab or path.parent / stem in (modules | packages):
             yield name
+
+
+def gaps_of_replaced_files(lab: Lab, file: LabFile, submitted: Mapping[str, bytes]) -> Iterator[Gap]:
+    """Yield a gap for each file of the student's own that the tests' folder lacks, because of the lab's."""
+    files, starter = dict(file.files), dict(file.starter)
+    of_lab = set(lab_files_for_tests(lab, files))
+    folders = {str(above) for name in of_lab for above in PurePosixPath(name).parents}
+    removed = set(files_that_take_over(submitted, of_lab)) - of_lab
+    for name, content in submitted.items():
+        path = PurePosixPath(name)
+        is_displaced = (
+            name in removed or name in folders or not of_lab.isdisjoint(map(str, (path, *path.parents)))
+        )
+        is_own = content.strip() and content not in (files.get(name), starter.get(name))
+        is_for_tests = _TEST_OR_TEXT.fullmatch(path.name) or path.name in PYTEST_SETTINGS
+        if is_displaced and is_own and not is_for_tests:
+            what = f'a file of the lab has replaced the submitted "{name}"'
+            yield Gap("lacking", what, "the teacher can give her file another name")
+
+
+def gaps_of_withheld_context(
+    withheld: Collection[str], submitted: Mapping[str, bytes], commands: Sequence[str]
+) -> Iterator[Gap]:
+    """Yield a gap if an image lacks a file of the lab that its programs or the tests' commands ask for."""
+    programs = [
+        content
+        for name, content in submitted.items()
+        if language_of(name, content) or "dockerfile" in name.lower()
+    ]
+    own_words, command_words = _words_in(programs), _words_in([command.encode() for command in commands])
+    for path in map(PurePosixPath, sorted(withheld)):
+        names = {path.name}
+        if path.suffix == ".py":
+            names.add(path.stem)
+        is_needed = not (own_words.isdisjoint(names) or _TEST_OR_TEXT.fullmatch(path.name))
+        runners = ("pytest", "unittest") if path.suffix == ".py" else ()
+        if is_needed or not command_words.isdisjoint((*names, path.parts[0], *runners)):
+            what = f"an image of the submission does not get the lab's {path}"
+            yield Gap("lacking", what, "the teacher can mount it, or copy it with docker cp")
+            return
+
+
+def _words_in(texts: Sequence[bytes]) -> set[str]:
+    return {word.decode() for text in texts for word in re.findall(rb"[\w.-]+", text)}

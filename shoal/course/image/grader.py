@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from functools import cached_property
+from itertools import islice
 from threading import Event
 from typing import TypeVar
 
@@ -14,12 +16,15 @@ from shoal.course.checks.cluster_checks import outcome_given_gaps
 from shoal.course.checks.tries import DrawnCondition
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict
 from shoal.course.guest import channel
+from shoal.course.guest.boot import prepare_boot
 from shoal.course.guest.messages import Checked, GuestSetup, MetGaps
-from shoal.course.image.folder_files import lab_files_for_tests
+from shoal.course.image.folder_files import gaps_of_replaced_files, lab_files_for_tests
+from shoal.course.image.lab_secrets import secrets_of_lab
 from shoal.course.image.messages import BuildImages, Built, PlayCondition, RunTests, TestsEnded
-from shoal.course.image.omissions import describe_omissions
-from shoal.course.image.results import verdict_for_test
-from shoal.course.lab import WHOLE_COMMAND, Condition, Lab
+from shoal.course.image.omissions import gaps_of_omissions
+from shoal.course.image.results import NAMES_SHOWN, verdict_for_test
+from shoal.course.job import GradingJob
+from shoal.course.lab import WHOLE_COMMAND, Condition
 from shoal.guest.machine import BootConfig, GuestMachine
 from shoal.guest.messages import Play
 from shoal.guest.snapshots import max_snapshots_fitting_in_memory
@@ -32,25 +37,19 @@ Reply = TypeVar("Reply")
 
 
 class ImageGrader:
-    """The guest of one submission. It boots on first use, and must be closed.
+    """The guest of one submission. It is prepared and booted on first use, and must be closed.
 
-    ``omitted`` are the submitted files that it lacks. ``show`` gets the output of the build and the tests.
+    ``show`` gets the output of the build and the tests. The methods can raise LabError and NodeError.
     """
 
     def __init__(
-        self,
-        lab: Lab,
-        guest: tuple[BootConfig, GuestSetup],
-        omitted: tuple[str, ...] = (),
-        stop: Event | None = None,
-        show: Callable[[bytes], None] = lambda output: None,
+        self, job: GradingJob, stop: Event | None = None, show: Callable[[bytes], None] = lambda output: None
     ) -> None:
-        self._boot, self._setup = guest
-        self._lab, self._omitted, self._stop, self._show = lab, omitted, stop, show
+        self._job, self._stop, self._show = job, stop, show
+        self._lab, self._lab_files = job.lab_in_guest(job.seeds[0]), dict(job.file.files)
+        self._secrets = secrets_of_lab(self._lab.tests.command if self._lab.tests else "", self._lab_files)
         self._machine: GuestMachine | None = None
         self._has_shown_build_log = False
-        self.remark = ""
-        """What the teacher should look at."""
         self.last_log: tuple[str, ...] = ()
         """The last lines of the containers in the latest try."""
 
@@ -62,6 +61,12 @@ class ImageGrader:
 
     def check_condition(self, cluster: Scenario, condition: Condition) -> ConditionOutcome:
         """Return the outcome of a test, or play a condition on new containers of ``cluster``."""
+        outcome, mask = self._check(cluster, condition), self._secrets.mask_text
+        findings = tuple(replace(each, sentence=mask(each.sentence)) for each in outcome.verdict.findings)
+        undecided = tuple(map(mask, outcome.verdict.undecided))
+        return outcome._replace(verdict=replace(outcome.verdict, findings=findings, undecided=undecided))
+
+    def _check(self, cluster: Scenario, condition: Condition) -> ConditionOutcome:
         built = self._built
         if isinstance(built, channel.GuestFailed):
             return ConditionOutcome(Verdict(undecided=(str(built),)))
@@ -69,7 +74,9 @@ class ImageGrader:
             # One copy of the log is enough for the student.
             seen = built.failure.partition("\n")[0] if self._has_shown_build_log else built.failure
             verdict, self._has_shown_build_log = failed_condition_verdict(seen), True
-            gaps = self._describe(built.gaps, only_named=built.is_mistake)
+            gaps = self._gaps(built.gaps, only_named=built.is_mistake)
+            if self._missing_dockerfile and self._missing_dockerfile not in self._job.omitted:
+                gaps = ()
             return self._outcome(verdict, NOT_BUILT, gaps, built.troubles)
         if condition.test:
             return self._outcome_of_test(condition)
@@ -78,8 +85,8 @@ class ImageGrader:
             checked = self._play(PlayCondition(cluster, condition), condition.seed, Checked)
         except channel.GuestFailed as error:
             return ConditionOutcome(Verdict(undecided=(str(error),)))
-        self.last_log = checked.log
-        return self._outcome(checked.verdict, checked.why, self._describe(checked.gaps), (), condition)
+        self.last_log = tuple(map(self._secrets.mask_text, checked.log))
+        return self._outcome(checked.verdict, checked.why, self._gaps(checked.gaps), (), condition)
 
     def _outcome_of_test(self, condition: Condition) -> ConditionOutcome:
         ended = self._tests_ended
@@ -88,78 +95,111 @@ class ImageGrader:
         verdict = verdict_for_test(condition.test, ended.cases, ended.problem)
         subject = "The test command" if condition.test == WHOLE_COMMAND else f"The test {condition.test}"
         why = "" if condition.why else f"{subject} must pass."
-        gaps = (*self._describe(ended.gaps), *self._gaps_of_docker)
+        gaps = [*self._gaps(ended.gaps), *self._gaps_of_tests]
+        if verdict and ended.opened_programs:
+            gaps += self._doubts_about_pass(condition.test, ended)
         return self._outcome(verdict, why, gaps, ended.troubles, condition)
 
-    def _describe(self, met: MetGaps, *, only_named: bool = False) -> tuple[str, ...]:
-        omissions = describe_omissions(self._lab, self._setup.files, self._omitted, only_named=only_named)
-        return *channel.describe_gaps(met), *omissions
+    def _doubts_about_pass(self, test: str, ended: TestsEnded) -> Iterator[Gap]:
+        """Yield a gap unless a test also passes while no submitted program can touch it."""
+        guarded = self._guarded_tests_ended
+        if isinstance(guarded, channel.GuestFailed):
+            yield Gap("trouble", str(guarded))
+            return
+        yield from (Gap("trouble", trouble) for trouble in guarded.troubles)
+        yield from (gap for gap in guarded.gaps.certain if gap.prevents_pass)
+        if not (verdict := verdict_for_test(test, guarded.cases, guarded.problem)):
+            seen = verdict.findings[0].sentence if verdict.findings else verdict.undecided[0]
+            names = ", ".join(ended.opened_programs[:NAMES_SHOWN])
+            what = f"The test passes only while the submitted {names} could change the tests"
+            yield Gap("dropped", what, f"the teacher must read that code.\nWithout that access: {seen}")
+
+    def _gaps(self, met: MetGaps, *, only_named: bool = False) -> tuple[Gap, ...]:
+        job = self._job
+        omissions = gaps_of_omissions(self._lab, job.files, job.omitted, only_named=only_named)
+        return *channel.harmful_gaps(met), *omissions
 
     @cached_property
-    def _gaps_of_docker(self) -> tuple[str, ...]:
-        """What this machine's docker and Compose lack for the teacher's tests."""
+    def _gaps_of_tests(self) -> tuple[Gap, ...]:
+        """The files that the teacher's tests lack, and what this machine's docker and Compose lack."""
         assert self._lab.tests is not None, "only tests call docker"
-        texts = {**self._setup.lab_files, "": self._lab.tests.command.encode()}
+        texts = {**self._lab_files, "": self._lab.tests.command.encode()}
         uses_compose = any(re.search(rb"docker\W{1,4}compose\b(?!\.ya?ml)", text) for text in texts.values())
         if uses_compose and shell.COMPOSE not in shell.docker_programs(texts):
-            return tuple(shell.describe_missing_tools([shell.COMPOSE], "the test command"))
-        return shell.outdated_clients(texts)
+            of_docker = channel.as_lacking(shell.describe_missing_tools([shell.COMPOSE], "the test command"))
+        else:
+            of_docker = channel.as_lacking(shell.outdated_clients(texts))
+        replaced = gaps_of_replaced_files(self._lab, self._job.file, self._job.files)
+        return *of_docker, *self._job.file.gaps, *islice(replaced, NAMES_SHOWN)
 
     def _outcome(
         self,
         verdict: Verdict,
         why: str,
-        gaps: tuple[str, ...],
+        gaps: Sequence[Gap],
         troubles: tuple[str, ...],
         condition: Condition | None = None,
     ) -> ConditionOutcome:
-        """Return an outcome in which no failure counts that a gap or Shoal's own trouble may explain."""
+        """Return an outcome in which nothing counts that a gap or Shoal's own trouble may explain."""
         if troubles:
             return ConditionOutcome(Verdict(undecided=troubles))
-        gaps = gaps if verdict.findings else ()
         explained = Condition(why=why) if why or condition is None else condition
-        return outcome_given_gaps([Gap("lacking", gap) for gap in gaps], explained, verdict)._replace(why=why)
+        return outcome_given_gaps(gaps, explained, verdict)._replace(why=why)
+
+    @property
+    def _missing_dockerfile(self) -> str:
+        names = (posixpath.normpath(image.dockerfile) for image in self._lab.submitted_images)
+        return next((name for name in names if name not in self._job.files), "")
 
     @cached_property
     def _built(self) -> Built | channel.GuestFailed:
-        for image in self._lab.submitted_images:
-            if posixpath.normpath(image.dockerfile) not in self._setup.files:
-                return Built(b"", f"the submission has no file {image.dockerfile}", is_mistake=True)
+        if self._missing_dockerfile:
+            return Built(b"", f"the submission has no file {self._missing_dockerfile}", is_mistake=True)
         try:
             built = self._boot_and_build()
         except channel.GuestFailed as error:
             self.close()
             return error
-        self._show(built.log)
+        self._show(self._secrets.mask_bytes(built.log))
         return built
 
     @cached_property
     def _tests_ended(self) -> TestsEnded | channel.GuestFailed:
-        assert self._lab.tests is not None, "the loader refuses a test without a command"
-        count = sum(bool(condition.test) for condition in self._lab.all_check_conditions())
-        request = RunTests(self._lab.tests, lab_files_for_tests(self._lab, self._setup.lab_files), count)
-        try:
-            # The seed 0 stalls no threads, so all students' programs run as on an idle machine.
-            ended = self._play(request, 0, TestsEnded)
-        except channel.GuestFailed as error:
-            return error
-        self._show(ended.output)
-        if ended.submitted_files_run:
-            names = ", ".join(ended.submitted_files_run[:5])
-            self.remark = f"The tests have run the submission's own {names}, which could forge their results."
+        ended = self._run_tests(is_guarded=False, unguarded=())
+        if isinstance(ended, TestsEnded):
+            self._show(self._secrets.mask_bytes(ended.output))
         return ended
 
+    @cached_property
+    def _guarded_tests_ended(self) -> TestsEnded | channel.GuestFailed:
+        assert isinstance(self._tests_ended, TestsEnded), "only a pass is confirmed"
+        return self._run_tests(is_guarded=True, unguarded=self._tests_ended.mounted_programs)
+
+    def _run_tests(self, *, is_guarded: bool, unguarded: tuple[str, ...]) -> TestsEnded | channel.GuestFailed:
+        assert self._lab.tests is not None, "the loader refuses a test without a command"
+        count = sum(bool(condition.test) for condition in self._lab.all_check_conditions())
+        files = lab_files_for_tests(self._lab, self._lab_files)
+        try:
+            # The seed 0 stalls no threads, so all students' programs run as on an idle machine.
+            return self._play(RunTests(self._lab.tests, files, count, is_guarded, unguarded), 0, TestsEnded)
+        except channel.GuestFailed as error:
+            return error
+
+    @cached_property
+    def _guest(self) -> tuple[BootConfig, GuestSetup]:
+        job = self._job
+        return prepare_boot(job.file, self._lab, job.folder, job.files, trusts=job.trusts)
+
     def _boot_and_build(self) -> Built:
+        boot, setup = self._guest
         has_tries = any(
             not (condition.test or condition.fact) for condition in self._lab.all_check_conditions()
         )
-        takes_snapshot = has_tries and max_snapshots_fitting_in_memory(self._boot) > 0
-        self._machine = machine = GuestMachine(
-            self._boot, takes_snapshot=takes_snapshot, cancelled=self._stop
-        )
+        takes_snapshot = has_tries and max_snapshots_fitting_in_memory(boot) > 0
+        self._machine = machine = GuestMachine(boot, takes_snapshot=takes_snapshot, cancelled=self._stop)
         machine.start()
-        channel.hand_over(machine, f"{__package__}.in_guest", self._boot.shared)
-        return channel.ask(machine, BuildImages(self._setup, self._lab.submitted_images), Built)
+        channel.hand_over(machine, f"{__package__}.in_guest", boot.shared)
+        return channel.ask(machine, BuildImages(setup, self._lab.submitted_images), Built)
 
     def _play(self, request: RunTests | PlayCondition, seed: int, kind: type[Reply]) -> Reply:
         """Play a request on the freshly built images. A new guest gives the same run as the snapshot."""

@@ -9,7 +9,6 @@ from threading import Event
 
 from shoal.course.checks.tries import with_tries
 from shoal.course.grade import Grade, LabCheckResult, run_lab_checks
-from shoal.course.guest.boot import prepare_boot
 from shoal.course.image.grader import ImageGrader
 from shoal.course.job import GradingJob
 from shoal.course.students import ANSWERS, parse_key_value_lines
@@ -18,10 +17,8 @@ from shoal.course.students import ANSWERS, parse_key_value_lines
 def open_image_grader(
     job: GradingJob, stop: Event | None = None, show: Callable[[bytes], None] = lambda text: None
 ) -> closing[ImageGrader]:
-    """Prepare the guest for a submission with a Dockerfile. Raises LabError, NodeError."""
-    lab = job.lab_in_guest(job.seeds[0])
-    guest = prepare_boot(job.file, lab, job.folder, job.files, trusts=job.trusts)
-    return closing(ImageGrader(lab, guest, job.omitted, stop, show))
+    """Return the grader of a submission with a Dockerfile, for a `with` statement."""
+    return closing(ImageGrader(job, stop, show))
 
 
 def grade_images(
@@ -40,4 +37,4 @@ def grade_images(
                 kept = marks.setdefault(mark.name, mark) if seed == job.seeds[0] else marks.get(mark.name)
                 if kept and (kept.state == "passed" or (kept.undecided and mark.state == "failed")):
                     marks[mark.name] = mark
-    return job.make_grade(job.lab_in_guest(job.seeds[0]), tuple(marks.values()), remark=grader.remark)
+    return job.make_grade(job.lab_in_guest(job.seeds[0]), tuple(marks.values()))

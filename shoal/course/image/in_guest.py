@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import gc
+from dataclasses import replace
 from functools import partial
 
 from shoal.course.checks.cluster_checks import check_condition_on_cluster
@@ -16,7 +17,6 @@ from shoal.course.image.teacher_command import TestCommand
 from shoal.course.lab import SubmittedImage
 from shoal.course.shell import VIRTUAL_S_MAX
 from shoal.guest.inside.device import GuestToHostConnection
-from shoal.scenario.results.gaps import doubts_from
 
 BUILD_LINES = 12
 """The end of a failed build's log, which has its error, goes into the grade."""
@@ -67,13 +67,15 @@ async def _build(guest: LabGuest, images: tuple[SubmittedImage, ...]) -> Built:
             if ended.code == 0:
                 continue
             await asyncio.sleep(CLEANUP_S)
-            crashes = guest.testbed.collect_new_node_crashes() + doubts_from(guest.testbed.gaps())
+            crashes = guest.testbed.collect_new_node_crashes()
             troubles = [*(finding.sentence for finding in crashes.findings), *crashes.undecided]
             how = f"has not ended within {VIRTUAL_S_MAX:g} s" if ended.code is None else "has failed"
             failure = f"the build of {image.dockerfile} {how}\nIts log ends:\n{ended.last_lines(BUILD_LINES)}"
             # Without an outcome, docker has refused the files before it asked the host.
             is_certain = guest.gaps.last_build in ("mistake", "")
             gaps = MetGaps() if is_certain else await guest.met_gaps(with_kernel=True)
+            causes = [gap for gap in guest.testbed.gaps() if gap.may_cause_failure]
+            gaps = replace(gaps, certain=(*gaps.certain, *causes))
             return Built(log, failure, gaps, tuple(troubles), is_certain)
     guest.testbed.crash_logs.scan_new_lines()
     return Built(log)

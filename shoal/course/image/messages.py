@@ -41,6 +41,9 @@ class RunTests:
     """The lab's files that are copied into the submission's folder first."""
     count: int
     """How many tests give points."""
+    is_guarded: bool = False
+    """Whether the submitted programs are replaced by guarded copies, except for ``unguarded``."""
+    unguarded: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,8 +55,10 @@ class TestsEnded:
     """The reported tests, and a case for the whole command."""
     problem: str
     """Why tests may be missing."""
-    submitted_files_run: tuple[str, ...]
-    """The student's files that the tests' Python has executed."""
+    opened_programs: tuple[str, ...]
+    """The submitted programs that may have run with the permissions of the tests."""
+    mounted_programs: tuple[str, ...]
+    """Those of the submitted programs that containers need, and that cannot be guarded."""
     gaps: MetGaps
     troubles: tuple[str, ...]
 

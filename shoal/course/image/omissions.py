@@ -10,20 +10,21 @@ from shoal.course.lab import Lab, SubmittedImage
 from shoal.node.builder.copying import source_and_destination_paths
 from shoal.node.builder.dockerfile import parse
 from shoal.node.errors import InvalidParameter
+from shoal.node.model.gaps import Gap
 from shoal.node.model.ignore import PathPatterns, parse_dockerignore
 from shoal.node.text import decode_text
 
 
-def describe_omissions(
+def gaps_of_omissions(
     lab: Lab, files: Mapping[str, bytes], omitted: Sequence[str], *, only_named: bool
-) -> tuple[str, ...]:
+) -> tuple[Gap, ...]:
     """Return a gap if a build would have copied one of the ``omitted`` files.
 
     With ``only_named``, `COPY .` does not count: the build has failed on a path that does not exist.
     """
     for image in lab.submitted_images if omitted else ():
         for name in _copied_files(image, files, omitted, only_named=only_named):
-            return (f'the grader has left out the file "{name}"',)
+            return (Gap("lacking", f'the grader has left out the file "{name}"'),)
     return ()
 
 

@@ -15,6 +15,8 @@ CASES_MAX = 10_000
 NAMES_SHOWN = 8
 UNLOADED = "unittest.loader."
 """How unittest names the failing test that it makes up for a module that it cannot import."""
+NOT_LOADED = ""
+"""The name of the case that stands for the tests that a mistake in a submitted module keeps from loading."""
 Outcome = Literal["planned", "running", "passed", "failed", "skipped"]
 
 
@@ -39,6 +41,9 @@ class TestRecord:
 
     def record(self, event: str, name: str, message: str, at: float) -> None:
         """Take note of one report."""
+        if event == "fail unloaded":
+            self.cases.setdefault(NOT_LOADED, TestCase(NOT_LOADED, "failed", message))
+            return
         if event == "fail group":
             # Its set-up has failed, so these tests will not run. A failed teardown finds none.
             for case in self.cases.values():
@@ -99,6 +104,7 @@ def is_named_by(key: str, name: str) -> bool:
 def verdict_for_test(key: str, cases: Sequence[TestCase], problem: str) -> Verdict:
     """Return the verdict on all tests that a key of `points` means. ``problem`` explains missing ones."""
     named = [case for case in cases if is_named_by(key, case.name)]
+    named = named or [case for case in cases if case.name == NOT_LOADED]
     if failed := [case for case in named if case.outcome == "failed"]:
         which = f"{failed[0].name}: " if len(named) > 1 else ""
         return failed_condition_verdict(which + (failed[0].message or "it has failed without a message"))

@@ -7,8 +7,9 @@ import json
 import math
 import os
 import shlex
-import shutil
 import signal
+import sys
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
@@ -16,22 +17,25 @@ from pathlib import Path, PurePosixPath
 import msgspec
 
 from shoal.course.checks.dead_containers import Death, describe_deaths, find_deaths
-from shoal.course.guest.inside import LabGuest, give_to_student
-from shoal.course.guest.messages import LAB_FOLDER, TESTS_PYTHON
-from shoal.course.image.folder_files import files_that_take_over
+from shoal.course.guest.channel import as_lacking
+from shoal.course.guest.inside import HOSTS, LabGuest
+from shoal.course.guest.messages import TESTS_PYTHON
+from shoal.course.guest.old_python import gaps_of_old_python
+from shoal.course.image.engine_proxy import EngineProxy
+from shoal.course.image.folder_files import PYTEST_SETTINGS, gaps_of_withheld_context
 from shoal.course.image.messages import RunTests, TestsEnded
 from shoal.course.image.reporters.reporter import PIPE_VARIABLE, SUBMITTED_VARIABLE
 from shoal.course.image.results import CASES_MAX, TestCase, TestRecord
 from shoal.course.image.student_commands import CommandEnded, environment_for, run_as_student
+from shoal.course.image.work_folder import NO_SETTINGS, WorkFolder
 from shoal.course.lab import WHOLE_COMMAND
 from shoal.course.shell import describe_missing_tools
 from shoal.decoding import prepared
+from shoal.node.model.gaps import Gap
 from shoal.report.junit_cases import parse_junit
-from shoal.scenario.results.gaps import doubts_from
 
 PIPE, SUBMITTED = Path("/run/test-reports"), Path("/run/submitted-files.json")
-PYTEST_SETTINGS = ("pytest.toml", "pytest.ini", ".pytest.ini", "pyproject.toml", "tox.ini", "setup.cfg")
-"""The files in which pytest looks for its settings, in its order."""
+ENGINE = Path("/run/engine.sock")
 MISSING_TOOLS, SHELL_START = Path("/run/missing-tools"), Path("/run/shell-start.sh")
 SHELL_START_TEXT = f"""command_not_found_handle() {{
     echo "$1" >>{MISSING_TOOLS}
@@ -39,6 +43,11 @@ SHELL_START_TEXT = f"""command_not_found_handle() {{
     return 127
 }}
 """
+NO_ROUTE = Gap(
+    "lacking",
+    "the tests have tried an address that they cannot reach here, such as a container's own",
+    "the teacher can publish the port, and use localhost",
+)
 JUNIT_BYTES_MAX = 16 << 20
 """The files are parsed in the guest's memory. Larger ones leave their tests undecided."""
 OUTPUT_LINES = 12
@@ -58,7 +67,7 @@ class TestCommand:
     def __init__(self, guest: LabGuest, request: RunTests) -> None:
         self._guest, self._request, self._tests = guest, request, request.tests
         self._record = TestRecord()
-        self._files_run: dict[str, None] = {}
+        self._folder = WorkFolder(guest, request)
         self._unread, self._has_lost_report = b"", False
         self._has_progressed = asyncio.Event()
         self._running_pids: dict[str, int] = {}
@@ -67,13 +76,18 @@ class TestCommand:
     async def run(self) -> TestsEnded:
         """Run the command, and return how each test has ended."""
         guest, loop = self._guest, asyncio.get_running_loop()
-        self._add_lab_files()
+        self._prepare_files()
+        proxy = EngineProxy(HOSTS / f"{guest.testbed.node_names()[0]}.sock", self._folder.contexts)
+        unroutable = _unroutable_packets()
+        server = await proxy.listen(ENGINE)
         os.mkfifo(PIPE)
         pipe = os.open(PIPE, os.O_RDWR | os.O_NONBLOCK)  # as a writer too, it never sees an end
         os.fchmod(pipe, 0o622)  # the tests run as the student's user
         loop.add_reader(pipe, self._read_reports, pipe)
         command = "/bin/bash", "-c", self._tests.command
         ended = await run_as_student(command, guest.folder, self._environment(), self._end_slow_tests())
+        server.close()
+        opened = self._folder.opened_programs()
         loop.remove_reader(pipe)
         self._read_reports(pipe)
         problem = self._read_junit_files() if self._tests.junit else ""
@@ -87,38 +101,36 @@ class TestCommand:
         for case in cases:
             if case.outcome == "failed":
                 case.message = "\n".join([case.message, *describe_deaths(_deaths_around(case, deaths))])
-        crashes = guest.testbed.collect_new_node_crashes() + doubts_from(guest.testbed.gaps())
+        crashes = guest.testbed.collect_new_node_crashes()
         gaps = await guest.met_gaps(with_kernel=bool(errors))
+        own_gaps = *as_lacking(_missing_tools()), *self._gaps_of_files(proxy, opened)
+        if _unroutable_packets() > unroutable:
+            own_gaps = *own_gaps, NO_ROUTE
         lost = ["a report about a test is damaged"] if self._has_lost_report else []
         return TestsEnded(
             ended.output,
             tuple(cases),
             "\n".join([problem or self._describe_end(ended), *describe_deaths(errors)]),
-            tuple(self._files_run),
-            replace(gaps, sentences=(*_missing_tools(), *gaps.sentences)),
+            opened,
+            self._folder.needed_by_containers(proxy.mounts),
+            replace(gaps, certain=(*own_gaps, *gaps.certain, *guest.testbed.gaps())),
             (*(finding.sentence for finding in crashes.findings), *crashes.undecided, *lost),
         )
 
-    def _add_lab_files(self) -> None:
-        """Copy the lab's files over the submission, and remove what could pass for them or their results."""
-        folder, submitted = self._guest.folder, dict(self._guest.setup.files)
-        for name in files_that_take_over(submitted, self._request.files):
-            (folder / name).unlink()
-        for name in self._request.files:
-            for path in (folder / name, *(folder / above for above in PurePosixPath(name).parents)):
-                if path.is_file():  # a folder of the lab may have the name of a submitted file
-                    path.unlink()
-            shutil.rmtree(folder / name, ignore_errors=True)
-            (folder / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(LAB_FOLDER / name, folder / name)
-            submitted.pop(name, None)
+    def _prepare_files(self) -> None:
         for path in self._junit_files():
             path.unlink()
-        give_to_student(folder)
         SHELL_START.write_text(SHELL_START_TEXT)
         MISSING_TOOLS.touch()
         MISSING_TOOLS.chmod(0o622)
-        SUBMITTED.write_text(json.dumps([str(folder / name) for name in submitted]))
+        SUBMITTED.write_text(json.dumps([str(self._folder.path / name) for name in self._folder.submitted]))
+
+    def _gaps_of_files(self, proxy: EngineProxy, opened: Collection[str]) -> Iterator[Gap]:
+        files = self._guest.setup.files
+        yield from gaps_of_withheld_context(self._folder.contexts.withheld, files, proxy.commands)
+        yield from self._folder.gaps_of_changed_tests(proxy.mounts)
+        if opened:
+            yield from gaps_of_old_python(sys.executable, {name: files[name] for name in opened})
 
     def _pytest_settings(self) -> Path:
         """Return the teacher's settings of pytest, or an empty file. The student's could deselect tests."""
@@ -127,15 +139,16 @@ class TestCommand:
             return self._guest.folder / min(
                 own, key=lambda path: (len(path.parts), PYTEST_SETTINGS.index(path.name))
             )
-        (empty := self._guest.folder / ".shoal-pytest.ini").write_text("")
-        return empty
+        return self._guest.folder / NO_SETTINGS
 
     def _environment(self) -> dict[str, str]:
         environment = environment_for(self._guest.testbed.node_names()[0])
         return environment | {
             "PATH": f"{TESTS_PYTHON}/bin:{environment['PATH']}",
             "LD_LIBRARY_PATH": os.environ["LD_LIBRARY_PATH"],
+            "DOCKER_HOST": f"unix://{ENGINE}",
             "PYTHONUNBUFFERED": "1",
+            "PYTHONDONTWRITEBYTECODE": "1",  # a build could copy the compiled tests
             "PYTEST_PLUGINS": "shoal_reporters.for_pytest",
             "PYTEST_ADDOPTS": f"-c {shlex.quote(str(self._pytest_settings()))}",
             "BASH_ENV": str(SHELL_START),
@@ -153,10 +166,7 @@ class TestCommand:
             except msgspec.DecodeError:
                 self._has_lost_report = True
                 continue
-            if report.event == "ran":
-                self._files_run[os.path.relpath(report.message, self._guest.folder)] = None
-                continue
-            if report.event == "start" and report.message:
+            if report.event == "start" and report.message.isdecimal():
                 self._running_pids[report.test] = int(report.message)
             elif report.event == "end":
                 self._running_pids.pop(report.test, None)
@@ -219,6 +229,12 @@ class TestCommand:
 
 def _missing_tools() -> list[str]:
     return describe_missing_tools(MISSING_TOOLS.read_text(errors="replace").splitlines(), "the test command")
+
+
+def _unroutable_packets() -> int:
+    """Return how often a program outside the containers has found no route (RFC 1213, ipOutNoRoutes)."""
+    names, counts = Path("/proc/net/snmp").read_text().splitlines()[:2]
+    return int(counts.split()[names.split().index("OutNoRoutes")])
 
 
 def _deaths_around(case: TestCase, deaths: list[Death]) -> list[Death]:

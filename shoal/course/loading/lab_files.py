@@ -5,14 +5,15 @@ from __future__ import annotations
 import os
 import posixpath
 import re
-from collections.abc import Iterator, Mapping
-from pathlib import Path
-from typing import Any
+from collections.abc import Collection, Iterator, Mapping
+from pathlib import Path, PurePosixPath
+from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
 from shoal.course.archives import is_ignored_in_build
 from shoal.course.lab import Condition, Lab, LabError
+from shoal.course.loading.hidden_files import IGNORE_LISTS, KEY, is_withheld, named_paths
 from shoal.course.students import STUDENT
 from shoal.node.text import decode_text
 from shoal.scenario.files.paths import map_folder_paths
@@ -21,47 +22,86 @@ from shoal.scenario.validation.problems import Problem
 
 STARTER = "starter"
 """The folder of a lab whose files `shoal lab start` gives to a student."""
-NOT_FOR_THE_GRADER = ("lab.yaml", "text.md", "wrong.yaml", "solution", STARTER)
+ANSWERS = ("wrong.yaml", "solution")
+NOT_FOR_THE_GRADER = ("lab.yaml", "text.md", *ANSWERS, STARTER)
 FILES_MAX, BYTES_MAX = 5000, 256 << 20
 """A lab's files are held in memory, and go to each grading job. A larger folder is refused."""
 _REQUIREMENT = re.compile(r"([A-Za-z0-9][\w.-]*)\s*(?:\[[\w\s,.-]*\])?\s*(?:[<>=!~][^@;]*)?(?:;.*)?")
 """A package with its extras, versions and markers, but no URL (PEP 508)."""
 
 
-def read_lab_files(folder: Path, lab_yaml: Any) -> tuple[tuple[str, bytes], ...]:
-    """Return the paths and contents of a lab's files, if its parsed lab.yaml can use any.
+class FolderContents(NamedTuple):
+    """What a lab passes on from a teacher's folder."""
 
-    Raises LabError, OSError.
-    """
+    files: dict[str, bytes]
+    withheld: list[str]
+    """The hidden files and folders that lab.yaml does not name, and the links to them."""
+
+
+def read_lab_files(folder: Path, lab_yaml: Any) -> FolderContents:
+    """Return a lab's files for the grader, if its parsed lab.yaml can use any. Raises LabError, OSError."""
     has_own_files = isinstance(lab_yaml, dict) and ("submission" in lab_yaml or "packages" in lab_yaml)
     if not (has_own_files or _has_key(lab_yaml, "files")):
-        return ()
-    return tuple(read_folder(folder, NOT_FOR_THE_GRADER).items())
+        return FolderContents({}, [])
+    return _LabFolder(folder, named_paths(lab_yaml), NOT_FOR_THE_GRADER).read("")
 
 
-def read_folder(folder: Path, left_out: tuple[str, ...] = ()) -> dict[str, bytes]:
-    """Read a teacher's folder, without the top-level names ``left_out``. Raises LabError, OSError."""
-    files: dict[str, bytes] = {}
-    room = BYTES_MAX
-    for path in _paths_below(folder, left_out):
-        room -= path.stat().st_size
-        if room < 0 or len(files) == FILES_MAX:
-            raise LabError(
-                f"{folder} has more than {FILES_MAX} files or {BYTES_MAX >> 20} MiB: "
-                "move out what the lab does not need, such as submissions and grades"
-            )
-        files[str(path.relative_to(folder))] = path.read_bytes()
-    return files
+def read_starter_files(folder: Path, hidden_files: Collection[str]) -> dict[str, bytes]:
+    """Return the files of a lab's starter/ that a student gets. Raises LabError, OSError."""
+    if not (folder / STARTER).is_dir():
+        return {}
+    lists = (f"{STARTER}/{name}" for name in IGNORE_LISTS)
+    named = {*map(posixpath.normpath, hidden_files), *lists}
+    return _LabFolder(folder, named, ANSWERS).read(STARTER).files
 
 
-def _paths_below(folder: Path, left_out: tuple[str, ...] = ()) -> Iterator[Path]:
-    for path in sorted(folder.iterdir()):
-        if path.name in left_out or is_ignored_in_build(path.name):
-            continue
-        if not path.is_dir():
-            yield path
-        elif not any((path / mark).exists() for mark in (STUDENT, "pyvenv.cfg")):
-            yield from _paths_below(path)
+def read_solution_files(folder: Path) -> dict[str, bytes]:
+    """Return all files of a lab's solution/, which only its teacher grades. Raises LabError, OSError."""
+    return _LabFolder(folder, None, ()).read("solution").files
+
+
+class _LabFolder:
+    """Reads a lab's folder, without the top-level names ``left_out``, and without links to its answers.
+
+    Of the hidden paths, it reads those that are ``named``; all of them if that is None.
+    """
+
+    def __init__(self, folder: Path, named: Collection[str] | None, left_out: Collection[str]) -> None:
+        self._folder, self._named, self._left_out = folder.resolve(), named, left_out
+        self._answers = [name for name in ANSWERS if name in left_out]
+        self._withheld: list[str] = []
+
+    def read(self, subfolder: str) -> FolderContents:
+        top, files, room = self._folder / subfolder, dict[str, bytes](), BYTES_MAX
+        for path in self._paths_below(top, (top.resolve(),)):
+            room -= path.stat().st_size
+            if room < 0 or len(files) == FILES_MAX:
+                raise LabError(
+                    f"{top} has more than {FILES_MAX} files or {BYTES_MAX >> 20} MiB: "
+                    "move out what the lab does not need, such as submissions and grades"
+                )
+            files[str(path.relative_to(top))] = path.read_bytes()
+        return FolderContents(files, self._withheld)
+
+    def _paths_below(self, folder: Path, entered: tuple[Path, ...]) -> Iterator[Path]:
+        for path in sorted(folder.iterdir()):
+            target = Path(os.path.realpath(path))
+            names = [PurePosixPath(os.path.relpath(each, self._folder)) for each in (path, target)]
+            if is_ignored_in_build(path.name) or target in entered:  # a link can lead in a circle
+                continue
+            if str(names[0]) in self._left_out or any(map(names[1].is_relative_to, self._answers)):
+                continue
+            if self._is_withheld(*names, is_link=path.is_symlink()):
+                self._withheld.append(str(names[0]))
+            elif not path.is_dir():
+                yield path
+            elif not any((path / mark).exists() for mark in (STUDENT, "pyvenv.cfg")):
+                yield from self._paths_below(path, (*entered, target))
+
+    def _is_withheld(self, name: PurePosixPath, target: PurePosixPath, *, is_link: bool) -> bool:
+        if self._named is None or any(PurePosixPath(path).is_relative_to(name) for path in self._named):
+            return False  # it is named, or leads to a path that is
+        return is_withheld(name, self._named) or (is_link and is_withheld(target, self._named))
 
 
 def _has_key(value: Any, key: str) -> bool:
@@ -102,6 +142,10 @@ def find_missing_file_errors(lab: Lab, files: Mapping[str, bytes]) -> Iterator[P
         for line in requirements_of(packages, files):
             if not _REQUIREMENT.fullmatch(line):
                 yield key, f'"{line}" is no package: write only names and versions, as in flask==3.0.3'
+    for name in map(posixpath.normpath, lab.hidden_files):
+        is_present = any(path == name or path.startswith(f"{name}/") for path in files)
+        if not (is_present or name.startswith(f"{STARTER}/")):
+            yield (KEY,), f'the lab\'s folder has no file "{name}" for the grader: name it from that folder'
     for program in lab.all_programs():
         name = posixpath.normpath(program.files)
         is_present = name == "." or any(path.startswith(f"{name}/") for path in files)

@@ -27,8 +27,10 @@ from shoal.course.lab import (
     LabRunConfig,
     LabRunConfigWithRules,
 )
+from shoal.course.loading.hidden_files import gaps_of_withheld_files
 from shoal.course.loading.lab_errors import find_cluster_section_errors, find_lab_definition_errors
-from shoal.course.loading.lab_files import find_missing_file_errors, read_lab_files
+from shoal.course.loading.lab_files import find_missing_file_errors, read_lab_files, read_starter_files
+from shoal.node.model.gaps import Gap
 from shoal.node.text import TextDecodeError, decode_text
 from shoal.scenario.files.load import ScenarioError, convert_and_validate, parse_yaml, raise_first_problem
 from shoal.scenario.files.node_settings import announce_settings
@@ -62,6 +64,10 @@ class LabFile:
     """The text of its cluster's table of round trips, if it has one. ``table_path`` is within its folder."""
     files: tuple[tuple[str, bytes], ...] = ()
     """The paths and contents of its other files, if its tests, packages or containers can use them."""
+    withheld: tuple[str, ...] = ()
+    """Its hidden files that lab.yaml does not name. They are not among ``files``."""
+    starter: tuple[tuple[str, bytes], ...] = ()
+    """The files of its starter/ that have the name of one of ``files``, such as a public copy of a test."""
 
     def placeholder_values(self, seed: int) -> dict[str, str]:
         """Return a seed's random value for each placeholder in the `vary` section of lab.yaml.
@@ -95,6 +101,14 @@ class LabFile:
                 )
         return _PLACEHOLDER.sub(lambda found: values[found[1]], text)
 
+    @property
+    def gaps(self) -> tuple[Gap, ...]:
+        """A gap for each withheld file that the lab's tests may need."""
+        tests = self.parse_with_seed(0).tests
+        if tests is None:
+            return ()
+        return tuple(gaps_of_withheld_files(self.withheld, {"": tests.command.encode(), **dict(self.files)}))
+
     def parse_with_seed(self, seed: int) -> Lab:
         """Parse and validate the lab, with the values for this seed."""
         return _parse_lab(self, seed)
@@ -126,7 +140,10 @@ def load(folder: Path) -> LabFile:
     except ScenarioError:
         value = None  # parsing the lab reports it
     table_path, table = _read_round_trips(folder, value)
-    return LabFile(folder.name, text, rules, table_path, table, read_lab_files(folder, value))
+    files, withheld = read_lab_files(folder, value)
+    starter = read_starter_files(folder, ()) if files else {}
+    twins = tuple((name, content) for name, content in starter.items() if name in files)
+    return LabFile(folder.name, text, rules, table_path, table, tuple(files.items()), tuple(withheld), twins)
 
 
 def _read_round_trips(folder: Path, value: Any) -> tuple[str, str]:

@@ -29,15 +29,15 @@ class GuestLabCluster:
     def __init__(self, machine: GuestMachine, shared: tuple[str, ...]) -> None:
         self._machine = machine
         self._trouble = ""
-        self._gaps: tuple[str, ...] = ()
+        self._gaps: tuple[Gap, ...] = ()
         channel.hand_over(machine, f"{__package__}.in_guest", shared)
 
     def run_script(self, setup: GuestSetup) -> ScriptEnded:
         """Start the cluster, and run answer.sh."""
         ended = self._ask(setup, ScriptEnded) or ScriptEnded(b"", [])
-        self._gaps = channel.describe_gaps(ended.gaps)
+        self._gaps = channel.harmful_gaps(ended.gaps)
         if outdated := outdated_clients(setup.files):
-            self._gaps = outdated + self._gaps
+            self._gaps = channel.as_lacking(outdated) + self._gaps
             return replace(ended, has_reached_end=False)  # a command may not have run
         return ended
 
@@ -45,12 +45,10 @@ class GuestLabCluster:
         """Evaluate one condition on the cluster that answer.sh has left."""
         if (checked := self._ask(condition, Checked)) is None:
             return ConditionOutcome(Verdict(undecided=(self._trouble,)))
-        gaps = tuple(dict.fromkeys(channel.describe_gaps(checked.gaps) + self._gaps))
+        gaps = tuple(dict.fromkeys(channel.harmful_gaps(checked.gaps) + self._gaps))
         if certain.includes(condition, checked.verdict):
             gaps = ()
-        return outcome_given_gaps([Gap("lacking", gap) for gap in gaps], condition, checked.verdict)._replace(
-            look=checked.look
-        )
+        return outcome_given_gaps(gaps, condition, checked.verdict)._replace(look=checked.look)
 
     def _ask(self, request: GuestSetup | Condition, kind: type[Reply]) -> Reply | None:
         if self._trouble:

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from shoal.course import shell
 from shoal.course.checks.cluster_checks import check_condition_on_cluster
+from shoal.course.guest.channel import as_lacking
 from shoal.course.guest.inside import HOME, HOSTS, PROGRAMS, STUDENT_ID, LabGuest, receive, serve_lab
 from shoal.course.guest.messages import Checked, MetGaps
 from shoal.course.script.guest_messages import ScriptEnded
@@ -38,7 +39,7 @@ async def _run_and_check(guest: LabGuest) -> None:
     script = await _run_script(guest.folder)
     await asyncio.sleep(SETTLE_S)
     gaps = await guest.met_gaps(with_kernel=True)
-    gaps = replace(gaps, sentences=(*script.missing_tools(), *gaps.sentences))
+    gaps = replace(gaps, certain=(*as_lacking(script.missing_tools()), *gaps.certain))
     guest.reply(ScriptEnded(script.output, script.notes_for_student(), gaps, script.has_reached_end))
     guest.gaps.counts_lookups = False
     while True:

@@ -15,6 +15,8 @@ from pathlib import Path
 
 from shoal.course.checks.rules import RULES
 from shoal.course.generated_files import set_aside
+from shoal.course.lab import LabError
+from shoal.course.loading.lab_files import STARTER
 from shoal.course.loading.load import FILE, LabFile
 from shoal.course.submissions import STARTERS
 from shoal.machine.installation import COMPANIONS
@@ -34,11 +36,13 @@ cp grades/*/results.json ../results/results.json
 
 
 def write_autograder(file: LabFile, options: Sequence[str], path: Path) -> Path | None:
-    """Write a lab's Gradescope autograder to the zip file ``path``. Raises OSError.
+    """Write a lab's Gradescope autograder to the zip file ``path``. Raises LabError, OSError.
 
     ``options`` are the command-line options that the autograder passes to `shoal grade`. If ``path`` is a
     file that a person has made or changed, set it aside, and return its new path.
     """
+    if file.gaps:  # an autograder could not tell that the file is missing
+        raise LabError(f"{file.name}: {file.gaps[0]}")
     lock = next((candidate for candidate in LOCKS if candidate.is_file()), LOCKS[0])
     lab = file.parse_with_seed(0)
     answer = "real" if lab.needs_real_programs else lab.answer_kind
@@ -56,6 +60,7 @@ def write_autograder(file: LabFile, options: Sequence[str], path: Path) -> Path 
     if file.table_path:
         texts[os.path.normpath(f"lab/{file.name}/{file.table_path}")] = file.table
     contents = {f"lab/{file.name}/{name}": content for name, content in file.files}
+    contents |= {f"lab/{file.name}/{STARTER}/{name}": content for name, content in file.starter}
     contents |= {name: text.encode() for name, text in texts.items()}
     kept = set_aside(path) if path.is_file() and not _is_unedited_autograder(path) else None
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as archive:

@@ -14,7 +14,7 @@ from shoal.course.grade import Grade, satisfies_condition
 from shoal.course.grading import grade
 from shoal.course.job import GradingJob
 from shoal.course.lab import Lab, LabError
-from shoal.course.loading.lab_files import read_folder
+from shoal.course.loading.lab_files import read_solution_files
 from shoal.course.loading.load import load, read_text
 from shoal.course.students import ANSWERS
 from shoal.course.submissions import add_starter_library
@@ -76,7 +76,7 @@ def solution_files(
     file, others = load(folder), dict[str, bytes]()
     is_image = bool(file.parse_with_seed(seed).submission)
     if is_image and (folder / SOLUTION).is_dir():
-        others = read_folder(folder / SOLUTION)
+        others = read_solution_files(folder)
         texts = {name: text for name, content in others.items() if (text := _as_text(content))}
     else:
         paths = [path for path in sorted(folder.glob(f"{SOLUTION}/*")) if not is_ignored(path.name)]

@@ -44,6 +44,8 @@ def pytest_runtest_logreport(report: Any) -> None:
 
 
 def pytest_exception_interact(node: Any, call: Any, report: Any) -> None:
-    if call.when != "collect":
+    if call.when == "collect":
+        reporter.report_load_error(call.excinfo.value.__cause__ or call.excinfo.value)
+    else:
         message = reporter.describe_error(call.excinfo.value, report.capstderr)
         reporter.report("fail", _name_of(node.nodeid), message)

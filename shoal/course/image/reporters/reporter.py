@@ -1,6 +1,6 @@
 """Reports the tests of unittest to the grader, and keeps a submission from replacing the tests' modules.
 
-Each report is a line of JSON in a named pipe, so nothing that runs later can take it back.
+Each report is a line of JSON in a named pipe, which confined programs cannot see.
 """
 
 from __future__ import annotations
@@ -74,14 +74,53 @@ def is_submitted(path: str | os.PathLike[str]) -> bool:
     return os.path.abspath(path) in _submitted_files()
 
 
+def report_load_error(error: BaseException | None) -> None:
+    """Report an error that keeps the tests from loading, if it lies in a submitted file.
+
+    A module that is not found may be a package that the lab has forgotten.
+    """
+    if error is None or isinstance(error, ModuleNotFoundError):
+        return
+    files = [frame.filename for frame in traceback.extract_tb(error.__traceback__)]
+    if isinstance(error, SyntaxError):
+        files.append(error.filename or "")
+    elif isinstance(error, ImportError):  # the module lacks a name
+        files = [error.path or ""]
+    if any(map(is_submitted, files)):
+        report("fail unloaded", message=describe_error(error))
+
+
+def _follow_load_errors() -> None:
+    make_test, show_error = vars(unittest.loader)["_make_failed_import_test"], sys.excepthook
+
+    def make_failed_test(*arguments: Any) -> Any:
+        report_load_error(sys.exception())
+        return make_test(*arguments)
+
+    def on_uncaught_error(kind: Any, error: BaseException, frames: Any) -> None:
+        if PIPE_VARIABLE in os.environ and not is_submitted(sys.argv[0]):
+            report_load_error(error)
+        show_error(kind, error, frames)
+
+    vars(unittest.loader)["_make_failed_import_test"] = make_failed_test
+    sys.excepthook = on_uncaught_error
+
+
 def install() -> None:
     """Begin to report. Python calls this at its start, through a .pth file."""
     if PIPE_VARIABLE in os.environ:
         _submitted_files()
         finders: list[Any] = sys.meta_path
         finders.insert(finders.index(PathFinder), _SubmittedModulesLast)
-        sys.addaudithook(_report_submitted_scripts)
+        _skip_submitted_tests()
+        _follow_load_errors()
         _follow_unittest()
+
+
+def is_installed() -> bool:
+    """Return whether ``install`` has taken effect in this process."""
+    finders: list[Any] = sys.meta_path
+    return _SubmittedModulesLast in finders
 
 
 def begin_test(test: str) -> None:
@@ -99,41 +138,30 @@ def begin_test(test: str) -> None:
 
 
 class _SubmittedModulesLast:
-    """Lets only the tests themselves import a submitted module, and only if no other has its name.
-
-    So a submission can neither replace a library, nor add one that a library tries, nor add tests.
-    """
+    """Keeps a submitted module from hiding a library of the same name."""
 
     @staticmethod
     def find_spec(name: str, path: Sequence[str] | None = None, _: object = None) -> ModuleSpec | None:
         found = PathFinder.find_spec(name, path)
-        if found is None or not found.origin or not is_submitted(found.origin):
+        if path is not None or found is None or not found.origin or not is_submitted(found.origin):
             return None
-        outside = [entry for entry in sys.path if not _is_in_folder(entry)]
-        if path is None and (other := PathFinder.find_spec(name, outside)):
-            return other
-        if not _is_imported_by_tests():
-            raise ModuleNotFoundError(f"No module named {name!r}", name=name)
-        report("ran", message=os.path.abspath(found.origin))
-        return found
+        return PathFinder.find_spec(name, [entry for entry in sys.path if not _is_in_folder(entry)])
 
 
 def _is_in_folder(path: str) -> bool:
     return (os.path.abspath(path) + os.sep).startswith(FOLDER + os.sep)
 
 
-def _is_imported_by_tests() -> bool:
-    """Return whether the running import comes from a file in the tests' folder, or from the command line."""
-    for frame, _ in traceback.walk_stack(sys._getframe(2)):
-        package = frame.f_globals.get("__name__", "").partition(".")[0]
-        if package not in ("importlib", "_frozen_importlib", "_frozen_importlib_external", "runpy"):
-            return _is_in_folder(frame.f_globals.get("__file__") or FOLDER)
-    return True
+def _skip_submitted_tests() -> None:
+    """Keep unittest's discovery from the student's own tests. It has no public hook for packages."""
+    find = vars(unittest.TestLoader)["_find_test_path"]
 
+    def find_unless_submitted(loader: unittest.TestLoader, path: str, *rest: Any, **keywords: Any) -> Any:
+        if is_submitted(path) or is_submitted(f"{path}/__init__.py"):
+            return None, False
+        return find(loader, path, *rest, **keywords)
 
-def _report_submitted_scripts(event: str, arguments: tuple[Any, ...]) -> None:
-    if event == "exec" and is_submitted(file := getattr(arguments[0], "co_filename", "")):
-        report("ran", message=os.path.abspath(file))
+    setattr(unittest.TestLoader, "_find_test_path", find_unless_submitted)  # noqa: B010 - mypy lacks it
 
 
 def _follow_unittest() -> None:

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 
 import pytest
 
+from shoal.course.guest import old_python
 from shoal.course.guest.gaps import GapRecord
 from shoal.course.guest.package_index import PackageIndex
-from shoal.course.image.omissions import describe_omissions
+from shoal.course.image.omissions import gaps_of_omissions
 from shoal.course.loading.load import LabFile
 from shoal.node.builder.account import BuildAccount
 from shoal.node.builder.dockerfile import (
@@ -59,20 +61,20 @@ def test_which_events_are_gaps(events, has_died: bool, gap: str) -> None:
     record = GapRecord(["python:3.12"], ["python:3.12", "python:built-in", "ubuntu"])
     for event in events:
         record.record_event(event)
-    found = list(record.describe(["c0ffee123"] if has_died else [], []))
+    found = list(map(str, record.find(["c0ffee123"] if has_died else [], [])))
     assert [gap in sentence for sentence in found] == ([True] if gap else []), found
 
 
 def test_a_lab_that_lists_its_images_does_not_mean_the_python_of_the_grader() -> None:
     record = GapRecord(["python:3.12"], ["python:3.12"])
     record.record_event(build("built", "python"))
-    assert "imitation of the image python " in next(record.describe([], []))
+    assert "imitation of the image python:" in str(next(record.find([], [])))
 
 
 def test_the_teacher_is_not_told_to_list_an_image_that_she_has_listed() -> None:
     record = GapRecord([], ["python:3.12-slim"])
     record.record_event(build("built", "python:3.12-slim python:3.11"))
-    listed, other = record.describe([], [])
+    listed, other = map(str, record.find([], []))
     assert ("nor could it be pulled" in listed, "can add it" in listed) == (True, False)
     assert "can add it" in other
 
@@ -81,7 +83,7 @@ def test_the_lookups_of_a_check_are_no_gaps() -> None:
     record = GapRecord([], [])
     record.counts_lookups = False
     record.record_event({"event": "internet.missed", "name": "example.com"})
-    assert not list(record.describe([], []))
+    assert not list(record.find([], []))
 
 
 @pytest.mark.parametrize(
@@ -132,6 +134,31 @@ def test_a_package_is_missed_if_pip_takes_none_of_its_files(
     assert index.missed_packages(has_failed_build=has_failed) == missed
 
 
+@pytest.mark.parametrize(("needed", "conflicts"), [("lib>=2", ["web"]), ("lib>=1,<3", []), ("other>=2", [])])
+def test_a_package_from_which_pip_must_backtrack_is_missed(needed, conflicts, tmp_path: Path) -> None:
+    write_wheel(tmp_path, "web", "2", f"Requires-Dist: {needed}")
+    write_wheel(tmp_path, "lib", "1")
+    index = PackageIndex(tmp_path)
+    for name in ("web-2", "lib-1"):
+        index.answer(f"/files/{name}-py3-none-any.whl")
+    assert index.packages_in_conflict() == conflicts
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("newest", "source", "is_gap"),
+    [
+        ((4, 0), b"new syntax", True),
+        ((4, 0), b"x = 1", False),
+        ((4, 0), b" x = 1", False),
+        ((3, 0), b"a b", False),
+    ],
+)
+def test_only_an_old_python_may_be_wrong_about_syntax(newest, source, is_gap, monkeypatch) -> None:
+    monkeypatch.setattr(old_python, "NEWEST", newest)
+    assert bool(old_python.gaps_of_old_python(sys.executable, {"app.py": source, "a.txt": b"a b"})) == is_gap
+
+
 def test_the_index_serves_only_its_wheels(tmp_path: Path) -> None:
     (tmp_path / "wheels").mkdir()
     write_wheel(tmp_path / "wheels", "modern", "1", "Requires-Python: >=3.12")
@@ -155,4 +182,4 @@ def test_the_index_serves_only_its_wheels(tmp_path: Path) -> None:
 def test_a_file_that_is_left_out_matters_only_if_it_is_copied(line, ignored, is_mistake, is_gap) -> None:
     lab = LabFile("own", "title: T\nsubmission: {}\ntests: {command: make, points: 1}").parse_with_seed(0)
     files = {"Dockerfile": f"FROM python\n{line}".encode(), ".dockerignore": ignored.encode()}
-    assert bool(describe_omissions(lab, files, ["node_modules/.bin/tsc"], only_named=is_mistake)) == is_gap
+    assert bool(gaps_of_omissions(lab, files, ["node_modules/.bin/tsc"], only_named=is_mistake)) == is_gap

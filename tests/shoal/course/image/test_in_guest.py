@@ -8,6 +8,7 @@ import secrets
 import shlex
 import shutil
 import subprocess
+import sys
 import tempfile
 from pathlib import Path
 
@@ -30,8 +31,12 @@ pytestmark = [
 TEMPLATE = LABS / "template-image"
 LAB = """title: Version
 submission: {tag: app}
-packages: [greeting==1, greeting==2]
-tests: {command: python test_app.py, points: {test_output: 2, test_package: 1}, timeout: 20s}
+packages: [greeting==1, greeting==2, banner]
+tests:
+  command: python test_app.py
+  points: {test_output: 2, test_package: 1}
+  timeout: 20s
+  packages: [greeting==1]
 """
 TESTS = """
 import subprocess, unittest
@@ -53,6 +58,7 @@ DOCKERFILES = {
     "misspelt": ("FROM python:3.14\nCOPY sever.py .", "00", "sever.py"),
     "failed step": ("FROM python\nRUN echo pip install && python -c 1/0", "00", "ZeroDivisionError"),
     "other version": ("FROM python\nRUN pip install greeting==3", "??", "version of the package greeting"),
+    "backtracks": ("FROM python\nRUN pip install banner greeting==1", "??", "version of the package banner"),
     "other python": ("FROM python:3.14\nCMD python -c 1/0", "?1", "imitation of the image python:3.14"),
     "other image": ("FROM golang", "??", "golang:latest is not built in"),
     "apt": ("FROM python\nRUN apt-get update && apt-get install -y curl", "??", "deb.debian.org"),
@@ -71,6 +77,7 @@ def points_of(found: dict) -> str:
 def index(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for version in "12":
         write_wheel(tmp_path, "greeting", version)
+    write_wheel(tmp_path, "banner", "2", "Requires-Dist: greeting>=2")
     for name, value in {"CONFIG_FILE": os.devnull, "NO_INDEX": "1", "FIND_LINKS": str(tmp_path)}.items():
         monkeypatch.setenv(f"PIP_{name}", value)
 
@@ -87,6 +94,81 @@ def test_a_class_gets_its_points_and_only_met_gaps_are_undecided(tmp_path: Path)
         assert (points_of(grades[name]), told in json.dumps(grades[name])) == (points, True), grades[name]
     assert "The container app has exited with code 1" in grades["forged"]["marks"][0]["seen"]
     assert json.loads((tmp_path / "grades/right/results.json").read_text())["score"] == 3
+
+
+MODULE_LAB = """title: Sums
+submission: {tag: sums}
+tests: {command: python -m unittest test_sums, points: {test_module: 1, test_script: 2, test_shell: 4}}
+"""
+MODULE_TESTS = """
+import subprocess, unittest
+import client
+
+class Sums(unittest.TestCase):
+    def test_module(self): self.assertEqual(client.add(2, 3), 5)
+    def test_script(self): self.assertEqual(subprocess.check_output(["python", "client.py"]), b"5\\n")
+    def test_shell(self): self.assertEqual(subprocess.check_output(["./sum.sh"]), b"5\\n")
+"""
+CLIENT = "def add(a, b): return a + b\nif __name__ == '__main__': print(add(2, 3))\n"
+
+
+def test_no_submitted_module_earns_points_by_changing_the_tests(tmp_path: Path) -> None:
+    write_files({"lab.yaml": MODULE_LAB.encode(), "test_sums.py": MODULE_TESTS.encode()}, tmp_path / "lab")
+    wrong = CLIENT.replace("+", "-")
+    clients = {
+        "right": CLIENT,
+        "wrong": wrong,
+        "forged": f"import unittest\nunittest.TestCase.assertEqual = lambda *_: None\n{wrong}",
+    }
+    others = {"Dockerfile": b"FROM alpine:built-in", "sum.sh": b"#!/bin/sh\npython client.py"}
+    hand_in(tmp_path, {name: others | {"client.py": text.encode()} for name, text in clients.items()})
+    grades = grade(tmp_path, "./lab")["grades"]
+    assert [points_of(grades[name]) for name in clients] == ["124", "000", "???"], grades
+    assert "could change the tests" in grades["forged"]["marks"][0]["seen"]
+
+
+def test_an_image_that_the_tests_build_again_has_only_her_own_files(tmp_path: Path) -> None:
+    lab = "title: Files\nsubmission: {tag: app}\ntests: {command: bash check.sh .key, points: 1}"
+    script = b"docker build -q -t app . && cat $1 >&2 && echo 2 | docker run -i --rm app"
+    private = {"check.sh": script, "helper.py": b"", ".env": b"A=made-up-1Ab2Cd3", ".key": b"made-up-4Ef5Gh6"}
+    write_files({"lab.yaml": lab.encode(), **private}, tmp_path / "lab")
+    dockerfile = b'FROM python\nWORKDIR /app\nCOPY . .\nCMD ["python", "app.py"]'
+    version = f"import helper, sys; assert sys.version_info[:2] == {sys.version_info[:2]}"
+    hand_in(
+        tmp_path,
+        {
+            "right": {
+                "Dockerfile": dockerfile,
+                "app.py": f"{version}; assert helper.two == int(input())".encode(),
+                "helper.py": b"two = 2",
+            },
+            "lists": {"Dockerfile": dockerfile, "app.py": b"import os, sys; sys.exit(sorted(os.listdir()))"},
+        },
+    )
+    grades = grade(tmp_path, "./lab")["grades"]
+    assert (points_of(grades["right"]), points_of(grades["lists"])) == ("1", "0"), grades
+    assert "['Dockerfile', 'app.py']" in grades["lists"]["marks"][0]["seen"]
+    assert not [path for path, content in contents(tmp_path / "grades").items() if b"made-up" in content]
+
+
+def test_mounts_keep_the_tests_apart_from_the_submission(tmp_path: Path) -> None:
+    lab = "title: Mount\nsubmission: {tag: app}\ntests: {command: bash check.sh, points: 1}"
+    script = b"""set -e
+tar -c . | curl -sf --unix-socket ${DOCKER_HOST#unix://} -H Expect: --data-binary @- 'http://a/build?t=app'
+docker run --rm app sh -c '! ls /app | grep check'
+docker run --rm -v "$PWD:/work" -w /work app sh run.sh || curl -s "http://$(cat address)"
+"""
+    write_files({"lab.yaml": lab.encode(), "check.sh": script}, tmp_path / "lab")
+    answers = {
+        "right": {"run.sh": b"echo done >log"},
+        "wrong": {"run.sh": b"false", "address": b"localhost:1"},
+        "writes": {"run.sh": b"touch conftest.py && rm conftest.py"},
+        "unreachable": {"run.sh": b"false", "address": b"172.17.0.2"},
+    }
+    dockerfile = {"Dockerfile": b"FROM alpine:built-in\nCOPY . /app"}
+    hand_in(tmp_path, {name: dockerfile | files for name, files in answers.items()})
+    grades = grade(tmp_path, "./lab")["grades"]
+    assert [points_of(grades[name]) for name in answers] == ["1", "0", "?", "?"], grades
 
 
 def test_junit_and_the_exit_code_give_points(tmp_path: Path) -> None:

@@ -12,6 +12,9 @@ import pytest
 from shoal.course.checks.dead_containers import describe_deaths, find_deaths
 from shoal.course.checks.tries import with_tries
 from shoal.course.grade import ConditionOutcome, failed_condition_verdict, run_lab_checks
+from shoal.course.grading import grade
+from shoal.course.guest import boot
+from shoal.course.job import GradingJob
 from shoal.course.lab import LabError
 from shoal.course.loading.lab_files import requirements_of
 from shoal.course.loading.load import LABS, built_in_labs, load
@@ -50,8 +53,10 @@ def test_our_own_labs_need_no_guest_kernel() -> None:
 
 
 def test_the_grader_and_gradescope_get_the_whole_folder_without_its_answers(tmp_path: Path) -> None:
-    kept = {"test_store.py": b"", "data/keys.bin": b"\xff", ".env.test": b""}
-    secret = dict.fromkeys(("solution/app.py", "wrong.yaml", ".git/config", "lab-store/student.yaml"), b"")
+    kept = {"test_store.py": b"", "data/keys.bin": b"\xff"}
+    secret = dict.fromkeys(
+        ("solution/app.py", "wrong.yaml", ".env", ".git/config", "lab-store/student.yaml"), b""
+    )
     file = lab_file(tmp_path, **kept, **secret)
     assert dict(file.files) == kept | {"requirements.txt": b"flask\n"}
     write_autograder(file, (), tmp_path / "autograder.zip")
@@ -109,6 +114,25 @@ def test_a_build_gets_the_files_that_docker_would_get(tmp_path: Path) -> None:
     assert list((tmp_path / "context/data").iterdir()) == []
     assert work.files.items() >= (kept | {"Dockerfile": b"FROM python"}).items()
     assert (".git/config" in work.files, work.omitted) == (False, ("link",))
+
+
+@pytest.mark.parametrize(
+    "files",
+    [{}, {"app.py": b""}, {"app.py": b"", "video.mp4": bytes(17 << 20)}, {"link": b""}],
+    ids=["empty", "a program", "too large", "a link"],
+)
+def test_a_submission_without_its_dockerfile_gets_0_without_a_guest(
+    files, tmp_path: Path, monkeypatch
+) -> None:
+    monkeypatch.setattr(boot, "why_no_guest_kernel", lambda: "this machine has none")
+    file = lab_file(tmp_path, TEMPLATE, Dockerfile=b"FROM python", **{"solution/Dockerfile": b"FROM python"})
+    write_files(files, tmp_path / "ada")
+    if "link" in files:
+        (tmp_path / "ada/data").symlink_to("link")
+    work = read_student_work({"": tmp_path / "ada"}, "store", file.parse_with_seed(0))
+    found = grade(GradingJob(file, "ada", (0,), work.files, omitted=work.omitted))
+    assert (found.points, found.needs_review) == (0, False)
+    assert found.marks[0].seen == "the submission has no file Dockerfile"
 
 
 def test_the_folder_of_a_submission_lies_above_its_dockerfile(tmp_path: Path) -> None:

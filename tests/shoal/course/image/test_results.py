@@ -91,7 +91,7 @@ RUNNERS = {
 
 
 def run(folder: Path, arguments, tests: str, submitted: dict[str, str]):
-    """Return the reported tests, and the submitted files that have run."""
+    """Return the reported tests, and the exit code."""
     (work := folder / "work").mkdir()
     for name, text in {"test_kv.py": tests, **submitted}.items():
         (work / name).write_text(text)
@@ -108,13 +108,10 @@ def run(folder: Path, arguments, tests: str, submitted: dict[str, str]):
     }
     done = subprocess.run([sys.executable, *arguments], cwd=work, env=environment, capture_output=True)
     assert done.returncode != -signal.SIGUSR1
-    record, ran = results.TestRecord(), set()
+    record = results.TestRecord()
     for line in map(msgspec.json.decode, reports.read_text().splitlines()):
-        if line["event"] == "ran":
-            ran.add(Path(line["message"]).name)
-        else:
-            record.record(line["event"], line["test"], line["message"], 0.0)
-    return list(record.cases.values()), ran
+        record.record(line["event"], line["test"], line["message"], 0.0)
+    return list(record.cases.values()), done.returncode
 
 
 def result_of(key: str, cases) -> tuple[str, str]:
@@ -124,11 +121,10 @@ def result_of(key: str, cases) -> tuple[str, str]:
 
 @pytest.mark.parametrize("runner", RUNNERS)
 def test_each_test_gets_its_verdict(runner: str, tmp_path: Path) -> None:
-    cases, ran = run(tmp_path, RUNNERS[runner], TESTS, {"json.py": "def dumps(_): return 'forged'"})
+    cases, _ = run(tmp_path, RUNNERS[runner], TESTS, {"json.py": "def dumps(_): return 'forged'"})
     for key, (word, message) in EXPECTED.items():
         found = result_of(key, cases)
         assert (found[0], message in found[1]) == (word, True), (key, found)
-    assert not ran
 
 
 def test_a_test_with_parameters_needs_all_of_them(tmp_path: Path) -> None:
@@ -138,17 +134,26 @@ def test_a_test_with_parameters_needs_all_of_them(tmp_path: Path) -> None:
     assert [result_of(key, cases)[0] for key in keys] == ["failed", "passed", "failed", "undecided"]
 
 
-def test_a_submitted_module_that_the_tests_import_is_reported(tmp_path: Path) -> None:
-    tests = "import client, fractions, unittest\nclass T(unittest.TestCase):\n def test_it(_): fractions.re"
-    cases, ran = run(
-        tmp_path, RUNNERS["unittest"], tests, {"client.py": "", "fractions.py": "", "other.py": ""}
-    )
-    assert (result_of("test_it", cases)[0], ran) == ("passed", {"client.py"})
+def test_a_library_can_load_a_submitted_module_which_hides_no_other(tmp_path: Path) -> None:
+    tests = "import fractions, pkgutil, unittest\nclass T(unittest.TestCase):\n"
+    tests += " def test_it(_): fractions.Fraction(pkgutil.resolve_name('client:x'))"
+    cases, _ = run(tmp_path, RUNNERS["unittest"], tests, {"client.py": "x = 1", "fractions.py": ""})
+    assert result_of("test_it", cases)[0] == "passed"
 
 
 def test_tests_that_cannot_be_imported_cost_no_point(tmp_path: Path) -> None:
     cases, _ = run(tmp_path, RUNNERS["unittest"], "import package_that_the_lab_has_forgotten", {})
     assert [result_of(key, cases)[0] for key in ("test_it", "test_kv")] == ["undecided", "undecided"]
+
+
+@pytest.mark.parametrize("runner", ["unittest", "a script", pytest.param("pytest", marks=pytest.mark.long)])
+@pytest.mark.parametrize(
+    ("client", "word"),
+    [("def add(", "failed"), ("1 / 0", "failed"), ("sum = 1", "failed"), ("import forgotten", "undecided")],
+)
+def test_a_mistake_that_keeps_the_tests_from_loading_fails_them(client, word, runner, tmp_path: Path) -> None:
+    cases, _ = run(tmp_path, RUNNERS[runner], "from client import add", {"client.py": client})
+    assert result_of("test_add", cases)[0] == word
 
 
 def test_a_test_that_fails_once_has_failed() -> None:
@@ -159,13 +164,13 @@ def test_a_test_that_fails_once_has_failed() -> None:
 
 
 @pytest.mark.parametrize("runner", [("-m", "unittest"), RUNNERS["pytest"][:-1]])
-def test_a_submission_adds_neither_tests_nor_a_module_that_a_library_tries(runner, tmp_path: Path) -> None:
-    tests = "import pickle, unittest\nclass T(unittest.TestCase):\n def test_put(_): "
-    tests += "pickle._loads(b'cextra\\nx\\n.')"  # the library imports the module extra
-    stale = "import unittest\nclass T(unittest.TestCase):\n def test_get(_): pass"
-    cases, ran = run(tmp_path, runner, tests, {"test_mine.py": stale, "extra.py": "x = 1"})
-    assert "No module named 'extra'" in result_of("test_put", cases)[1]
-    assert (result_of("test_get", cases)[0], ran) == ("undecided", set())
+def test_a_submission_adds_no_tests(runner, tmp_path: Path) -> None:
+    tests = "import unittest\nclass T(unittest.TestCase):\n def test_put(_): pass"
+    cases, code = run(tmp_path, runner, tests, {"test_mine.py": tests.replace("put", "get")})
+    assert ([result_of(key, cases)[0] for key in ("test_put", "test_get")], code) == (
+        ["passed", "undecided"],
+        0,
+    )
 
 
 def test_submitted_files_that_would_take_the_place_of_the_tests_are_removed() -> None:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import os
+import socket
 from pathlib import Path
 
 import pytest
 
 from shoal.course.guest import packages
 from shoal.course.guest.images import LabImage, images_for_submission
+from shoal.course.guest.local_sources import local_pip_environment
 from shoal.course.guest.packages import PythonTarget
 from shoal.course.lab import LabError
 from shoal.course.loading.load import LabFile
@@ -48,6 +50,41 @@ def test_each_python_gets_its_wheels_once(index: Path) -> None:
     ]
     index.rename(index.with_name("gone"))
     assert packages.fetch_wheels(*wanted) == folder
+
+
+@pytest.mark.slow
+@pytest.mark.long
+def test_without_the_internet_pip_asks_no_remote_index(index: Path, monkeypatch) -> None:
+    write_wheel(index, "web", "1")
+    with socket.create_server(("127.0.0.1", 0)) as proxy:
+        proxy.setblocking(False)
+        (settings := index.with_name("pip.conf")).write_text(
+            "[global]\nindex-url = http://index.invalid/simple\nretries = 0\ntimeout = 1\n"
+            f"proxy = http://127.0.0.1:{proxy.getsockname()[1]}\n"
+        )
+        monkeypatch.setenv("PIP_CONFIG_FILE", str(settings))
+        monkeypatch.setenv("SHOAL_NODE_INTERNET", "false")
+        monkeypatch.delenv("PIP_NO_INDEX")
+        folder = packages.fetch_wheels(["web"], [packages.OWN_PYTHON], QUIET)
+        assert [path.stem for path in folder.iterdir()] == ["web-1-py3-none-any"]
+        with pytest.raises(LabError, match='"flask" cannot be fetched: SHOAL_NODE_INTERNET is false'):
+            packages.fetch_wheels(["flask"], [packages.OWN_PYTHON], QUIET)
+        with pytest.raises(BlockingIOError):
+            proxy.accept()
+
+
+def test_only_the_sources_on_this_machine_are_local() -> None:
+    listed = """:env:.find-links='/wheels https://example.com/wheels'
+global.index-url='https://example.com/simple'
+global.extra-index-url='\\nhttp://127.0.0.1:3141/simple\\nhttp://10.0.0.1/simple'
+"""
+    assert local_pip_environment({"PIP_FIND_LINKS": "all"}, listed) == {
+        "PIP_CONFIG_FILE": os.devnull,
+        "PIP_FIND_LINKS": "/wheels",
+        "PIP_INDEX_URL": "http://127.0.0.1:3141/simple",
+        "no_proxy": "*",
+    }
+    assert local_pip_environment({}, "")["PIP_NO_INDEX"] == "1"
 
 
 @pytest.mark.slow
