@@ -221,10 +221,8 @@ class StudentLabFolder:
         stopped = find_resumable_cluster(name) if is_cluster_of_seed(name, self.student_seed) else None
         if stopped is None:
             return False
-        if stopped.is_simulated:
-            if is_live:
-                raise contradiction(name, "has your work, and is simulated", "--live")
-            launch.check_replay_spares_files(stopped)
+        if stopped.is_simulated and is_live:
+            raise contradiction(name, "has your work, and is simulated", "--live")
         lifecycle.resume(ClusterOptions(name), (), lambda _: None)
         return True
 

@@ -22,13 +22,14 @@ from shoal.guest.archives.images import ONLY_REGISTRIES, ImageSources
 from shoal.guest.inputs import hashes_by_input_group, inputs_changed_since_run, save_run_input_hashes
 from shoal.guest.look_ahead import play_seeds_in_threads
 from shoal.guest.machine import GuestExitedEarly, GuestMachine
-from shoal.guest.messages import Play, Played, Reached, Said, Variation
+from shoal.guest.messages import Play, Played, Reached, Said, Variation, WrittenFiles
 from shoal.guest.modes import why_no_fast_mode
 from shoal.guest.outcome import recording_from_guest_result, result_of
 from shoal.guest.preparation import PreparedGuestFiles
 from shoal.guest.processor import advice_for_differing_replay
 from shoal.guest.progress import Progress
 from shoal.guest.snapshots import SNAPSHOTS, SnapshotKey, boot_seed_for
+from shoal.guest.written_files import keep_written_files
 from shoal.pools.process_pool import assign_cpus, play_seeds_on_dask
 from shoal.report.data_folders import FolderCopy
 from shoal.report.difference import first_difference
@@ -85,6 +86,8 @@ class Experiment:
         date = date or self._prepared.start_date(scenario, int(time.time()))
         self._boot = replace(self._prepared.boot, date=date, is_fast=not reason)
         self._last: tuple[Result, Played] | None = None
+        self._notes_on_files: dict[str, list[str]] = {}
+        """Where the written files of a run lie, by its replay id."""
         self.on_progress: Callable[[int, float, int], None] = lambda *_: None
         """Gets the seed, the time and the number of operations of each run regularly."""
 
@@ -142,7 +145,9 @@ class Experiment:
         root = self.snapshot_key_for(scenario, seed)
         with GuestMachine(replace(root.boot, stop_s=stop_s)) as machine:
             machine.queue_message(root.deploy)
-            machine.queue_play_request(self._prepared.build_play_request(scenario, without, seed), cancelled)
+            request = self._prepared.build_play_request(scenario, without, seed)
+            variation = Variation(sends_files=stop_s is None)
+            machine.queue_play_request(structs.replace(request, variation=variation), cancelled)
             yield machine
 
     @contextmanager
@@ -207,6 +212,7 @@ class Experiment:
         emit: Emit,
         without: Sequence[str],
     ) -> Result:
+        written = None
         try:
             with guest as machine:
                 while isinstance(message := machine.receive_message(), Said | Reached):
@@ -214,6 +220,8 @@ class Experiment:
                         self.on_progress(seed, message.at, message.operations)
                     else:
                         self.forward_progress_line(message, emit)
+                if isinstance(message, WrittenFiles):
+                    written, message = message, machine.receive_message()
                 if not isinstance(message, Played):
                     raise GuestExitedEarly("the guest has sent no result: report it")
         except GuestExitedEarly as error:
@@ -221,8 +229,16 @@ class Experiment:
             return result.with_further_outcome(RUN_IS_COMPLETE.unchecked(str(error)))
         save_run_input_hashes(inputs := self._prepared.input_hashes_for_replay(scenario, without))
         result = result_of(message, inputs, self._boot)
-        self._last = last = structs.replace(result, notes=(*self._prepared.notes, *result.notes)), message
+        notes = (*self._prepared.notes, *result.notes, *self._keep_files(result, written))
+        self._last = last = structs.replace(result, notes=notes), message
         return last[0]
+
+    def _keep_files(self, result: Result, written: WrittenFiles | None) -> list[str]:
+        """Store a run's written files once, however often it is played, and return notes on them."""
+        run = result.guest.id if result.guest else ""
+        if written and run not in self._notes_on_files:
+            self._notes_on_files[run] = keep_written_files(written, self._prepared.mounted_sources)
+        return self._notes_on_files.get(run, [])
 
     def forward_progress_line(self, said: Said, emit: Emit) -> None:
         """Pass a progress line from the guest to ``emit``, together with its time in the scenario.
@@ -257,7 +273,9 @@ class Experiment:
             difference = self.describe_replay_difference(result.guest.id, scenario, again.guest, without)
             differs = f"The seed does not fail on this machine: {difference}."
         elif again.guest.id == result.guest.id:
-            return structs.replace(result, run_log=(), guest=structs.replace(result.guest, has_repeated=True))
+            notes = tuple(dict.fromkeys((*result.notes, *self._keep_files(again, None))))
+            guest = structs.replace(result.guest, has_repeated=True)
+            return structs.replace(result, run_log=(), notes=notes, guest=guest)
         else:
             advice = advice_for_differing_replay()
             differs = first_difference(result.run_log, again.run_log, advice) or (

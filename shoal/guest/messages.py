@@ -25,6 +25,7 @@ UNPACKING_DATE = 1_000_000_000
 """The Unix time at which a guest that only unpacks layers starts."""
 ATTRIBUTES = "attributes"
 """A file beside a layer's files with their extended attributes, which cpio cannot hold."""
+WRITTEN_FILES_MAX, WRITTEN_BYTES_MAX = 10_000, 128 << 20
 
 
 class Message(msgspec.Struct, frozen=True, tag=True):
@@ -66,6 +67,8 @@ class Variation(msgspec.Struct, frozen=True):
     """The period in which the data folders of starting containers are copied."""
     surveys: bool = False
     """Whether the run only finds out which stores the deployment has."""
+    sends_files: bool = False
+    """Whether the guest sends WrittenFiles, once the result is complete."""
 
 
 class Play(Message, frozen=True):
@@ -169,6 +172,13 @@ class Played(Message, frozen=True):
     """The names and values of the passwords that were found in containers, for the host to mask."""
 
 
+class WrittenFiles(Message, frozen=True):
+    """A message from the guest with the path and content of each file that a run has written to a mount."""
+
+    files: tuple[tuple[bytes, bytes], ...]
+    left_out: int
+
+
 class Stopped(Message, frozen=True):
     """A message from the guest saying that the run is paused, and waiting for the next debug command.
 
@@ -187,7 +197,7 @@ class Command(Message, frozen=True):
 
 
 Request = Deploy | Play | Unpack | Command | Serve | Data
-Reply = Data | Said | Reached | Deployed | Unplayable | Played | Stopped
+Reply = Data | Said | Reached | Deployed | Unplayable | Played | Stopped | WrittenFiles
 
 
 def encode_frame(message: Message) -> bytes:

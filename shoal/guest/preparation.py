@@ -95,6 +95,11 @@ class PreparedGuestFiles:
             [*paths, *environment.editable_source_folders] if environment else paths,
             paths_used_with_own_id(project, self._images.users) if project else (),
         )
+        places = {Path(self._mounts.guest_path_of(str(path))): path for path in paths}
+        self.mounted_sources = {
+            place: places[place] for place in places if places.keys().isdisjoint(place.parents)
+        }
+        """The user's paths, by their paths in the guest."""
         left_out = [kept.resolve()] if kept else []
         if environment:
             self._python = environment.guest_interpreter_path

@@ -24,6 +24,7 @@ from shoal.node.api.http import Request, Response
 from shoal.node.config import LanNeighborAddresses, NodeConfig
 from shoal.node.dependencies import NodeIoDependencies, StoreAndRpcInterceptors
 from shoal.node.interfaces import NullPluginTransport, NullPortPublisher, Plugins, RealMachinePortPublisher
+from shoal.node.model.mount import MountPoint
 from shoal.node.tasks import exception_event_fields
 from shoal.node.topology import Topology
 from shoal.scenario.worlds.exchanges import OWN, SWARM, NodeRequestRecord
@@ -103,6 +104,8 @@ class Host:
     outside: RealMachinePortPublisher = field(default_factory=NullPortPublisher)
     has_python: bool = True
     """Whether it may run users' Python programs, which can mount files of this machine."""
+    bind_source: Callable[[MountPoint], str] = lambda mount: mount.source
+    """Returns the path of this machine that a bind mount shows."""
 
     @property
     def agent(self) -> Agent | None:
@@ -241,6 +244,7 @@ class World:
             disk=host.disk,
             python=host.config.python,
             aborted=report_abort,
+            bind_source=lambda mount: host.bind_source(mount),  # noqa: PLW0108 - a replay replaces it later
             report_gap=self.stub_gaps.record_unsupported_usage,
         )
         return NodeIoDependencies(

@@ -151,10 +151,22 @@ def test_a_server_with_the_id_of_the_user_can_use_its_copy(sh, command, request)
 
 
 @pytest.mark.long
+@pytest.mark.timeout(900)
+@pytest.mark.usefixtures("guest_kernel")
+def test_a_run_in_the_guest_says_where_its_written_files_lie(sh):
+    sh("cd app; mkdir out; echo mine | tee out/old out/same")
+    sh.write({"db": {**IDLE, "volumes": ["./out:/out"]}}, [("db", "echo test | tee /out/old /out/new")])
+    said = sh("cd app; shoal sim s.yaml --seed 1")
+    (kept,) = sh.folder.glob("home/_kept/*/*/out")
+    assert str(kept) in said
+    assert sh(f"ls {kept}; cat {kept}/old app/out/old").split() == ["new", "old", "test", "mine"]
+
+
+@pytest.mark.long
 def test_a_script_gets_a_copy_and_a_warning(sh):
     sh.write({"db": {**SERVER, "volumes": ["./data:/d"]}})
     script = "import shoal\nwith shoal.live() as s: s.compose('compose.yaml')['db'].execute('rm', '/d/rows')"
-    assert "a private copy of ./data" in sh(f'cd app; {sys.executable} -c "{script}"')
+    assert "./data (rows) is only in the private copy" in sh(f'cd app; {sys.executable} -c "{script}"')
 
 
 @pytest.mark.long

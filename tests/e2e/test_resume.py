@@ -267,16 +267,29 @@ def test_a_simulated_cluster_resumes_with_its_dead_and_frozen_hosts(user):
 
 
 @long
-def test_a_replay_overwrites_her_files_only_if_she_says_so(user, namespaces):
+def test_a_replay_repeats_no_write_to_her_files(user, namespaces):
     user("mkdir -m 777 out; shoal up -d --simulated --hosts 1")
-    user("docker run -v $PWD/out:/out python python -c pass; shoal stop; shoal up -d")
-    user("""docker run -v $PWD/out:/out python python -c 'print("old", file=open("/out/file", "w"))'""")
-    assert "rewind end" in user("shoal stop; echo edited >out/file; ! shoal up -d")
+    append = """python -c 'print("line", file=open("/out/file", "a"))'"""
+    user("docker run -d --name app -v $PWD/out:/out python python -c 'import time; time.sleep(9999)'")
+    user(f"docker exec app {append}; shoal save; shoal rewind")
+    assert user("cat out/file") == "line"
+    user("shoal stop; echo edited >out/file; shoal up -d")
     assert user("cat out/file") == "edited"
-    user("shoal rewind end")
-    assert len(user("docker ps -aq").split()) == 2
-    user("shoal stop; shoal rewind start")
-    assert user("docker ps -aq") == ""
+    user(f"docker exec app {append}")
+    assert user("cat out/file").split() == ["edited", "line"]
+    user(f"docker restart app; docker exec app {append}; shoal stop; shoal rewind end; shoal stop")
+    assert user("cat out/file").split() == ["edited", "line", "line"]
+
+
+@long
+def test_a_rewind_keeps_what_she_has_built_since(user):
+    user("shoal up -d --simulated --hosts 1; shoal save; docker volume create work")
+    assert 'saved as "before-rewind-1"' in user("shoal rewind")
+    assert "is saved" not in user("shoal rewind")
+    user("docker volume create more; shoal stop; shoal rewind start; shoal rewind before-rewind-1")
+    assert user("docker volume ls -q") == "work"
+    user("shoal rewind before-rewind-2")
+    assert user("docker volume ls -q") == "more"
 
 
 @long

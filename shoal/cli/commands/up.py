@@ -221,10 +221,6 @@ def _start_or_resume(requested: ClusterOptions, stopped: Cluster | None, *, is_s
         raise stored_options.contradiction(name, "runs in real time", "--simulated")
     if is_simulated or (stopped is not None and stopped.is_simulated):
         _refuse_options_of_live_clusters(requested)
-    if stopped is not None and stopped.is_simulated:
-        from shoal.cluster.simulated.lifecycle import check_replay_spares_files
-
-        check_replay_spares_files(stopped)
     try:
         if stopped is not None:
             cluster = resume(requested, _given_options(), progress.show_ready_count)

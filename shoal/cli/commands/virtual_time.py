@@ -17,8 +17,10 @@ from shoal.cluster.simulated.lifecycle import (
     END,
     START,
     checkpoint_names,
+    is_automatic,
     require_simulated_cluster,
     resume_at,
+    save_work_before_rewind,
 )
 
 STEP_S = 60.0
@@ -70,6 +72,8 @@ def save(moment: str, name: str, as_json: bool) -> None:
     """
     if moment == START:
         raise click.UsageError(f'"{START}" is reserved for the initial state: choose another name')
+    if is_automatic(moment):
+        raise click.UsageError(f'"{moment}" is reserved for rewinds: choose another name')
     now_s = send_supervisor_command(
         require_simulated_cluster(name), timeout_s=TIMEOUT_S, command="save", moment=moment
     )["now_s"]
@@ -95,13 +99,16 @@ def rewind(moment: str | None, name: str, as_json: bool) -> None:
     """
     cluster = require_simulated_cluster(name, may_be_stopped=True)
     known = checkpoint_names(cluster)
-    if moment is None and known == [START]:
+    named = [name for name in known if not is_automatic(name)]
+    if moment is None and named == [START]:
         raise ClusterError(f'no moment is saved: "{suggested_command(f"rewind {START}", name)}" begins again')
-    moment = moment or known[-1]
+    moment = moment or named[-1]
     if cluster.is_stopped:
         known.append(END)
     if moment not in known:
         raise ClusterError(f'no moment has the name "{moment}": choose from {", ".join(known)}')
+    if not (cluster.is_stopped and moment == END) and (present := save_work_before_rewind(cluster, moment)):
+        click.echo(f'What you have done since is saved as "{present}".', err=True)
     click.echo(f'Replaying everything up to "{moment}" ...', err=True)
     if cluster.is_stopped:
         resume_at(cluster, moment)

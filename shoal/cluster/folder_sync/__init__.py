@@ -5,7 +5,7 @@
 
 **The invariant.** A file that she had before the run is never written, renamed or removed, and never shares
 its inode with the copy. So nothing needs to be restored after a crash. The one exception is an old test
-report, which a new report replaces.
+report, which a new report replaces. `share` ends this protection.
 
 A new file has one inode on both sides if they are on one disk, so only its name must be passed on. Shoal
 waits for that before it forwards data between the machine and a container (node/edge/keeper/sync_barrier.py).

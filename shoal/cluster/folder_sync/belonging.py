@@ -28,6 +28,13 @@ def folders_above(path: str) -> Iterator[str]:
         yield path
 
 
+def is_cache(path: str) -> bool:
+    """Return whether a file lies in the folder of a tool, which copes with an outdated version of it."""
+    return any(
+        name in ("__pycache__", "node_modules") or name.startswith(".") for name in path.split("/")[1:-1]
+    )
+
+
 def _series_of(path: str) -> str:
     """Return what the paths of all files of a numbered series have in common; "" if it has no number."""
     folder, name = posixpath.split(path)

@@ -23,7 +23,8 @@ _PROGRAM = f"""\
 import json, sys
 sys.path.insert(0, sys.argv[1])
 from shoal.linux.crun import enter_user_and_network_namespaces
-enter_user_and_network_namespaces(*json.loads(sys.argv[2]))  # before an import can start a thread
+if maps := json.loads(sys.argv[2]):
+    enter_user_and_network_namespaces(*maps)  # before an import can start a thread
 from {server.__name__} import serve
 serve(*json.loads(sys.argv[3]))
 """
@@ -36,15 +37,16 @@ class SyncFailed(Exception):
 class FolderSync:
     """The private copies of one run. The process starts with the first copy.
 
-    The methods block, and raise SyncFailed. Without ``delivers``, nothing arrives or is kept.
+    The methods block, and raise SyncFailed. Without ``delivers``, nothing arrives or is kept. Without
+    ``as_containers``, the process has the user's own rights.
     """
 
-    def __init__(self, *, delivers: bool = True) -> None:
-        self._delivers = delivers
+    def __init__(self, *, delivers: bool = True, as_containers: bool = True) -> None:
+        self._delivers, self._as_containers = delivers, as_containers
         self.kept_in = home().resolve() / KEPT
         self._process: subprocess.Popen[bytes] | None = None
         self._opened, self._asking = ExitStack(), threading.Lock()
-        self._ignores_reads = False
+        self._own_readers = 0
 
     def provide(self, source: Path, mounted: Iterable[Path]) -> server.Filled:
         """Return a copy of a path without the changes of earlier containers, of which none may run."""
@@ -58,6 +60,12 @@ class FolderSync:
         """Let the hosts of a cluster wait at a socket until the copies are in step. Call `provide` first."""
         with self._asking:
             self._ask("listen", str(barrier))
+
+    def share(self) -> None:
+        """Undo what is only in the copies, and let all later changes reach the user's paths."""
+        with self._asking:
+            if self._process:
+                self._ask("share")
 
     def stores(self) -> list[Path]:
         """Return the user's folders in which all new files stay with the copy."""
@@ -74,20 +82,20 @@ class FolderSync:
                 observed = self._ask("observe") if self._process else observed
             finally:
                 self._asking.release()
-        if self._ignores_reads:
+        if self._own_readers:
             observed["stale_reads"] = []
         return observed
 
     @contextmanager
     def ignoring_reads(self) -> Iterator[None]:
-        """Let Shoal itself read the user's folders."""
-        self._ignores_reads = True
+        """Let Shoal or a build read the user's folders. This also drops reads that nobody has asked for."""
+        self._own_readers += 1
         try:
             yield
         finally:
             with suppress(SyncFailed):  # the next request reports it
                 self.observe()
-            self._ignores_reads = False
+            self._own_readers -= 1
 
     def finish(self) -> list[server.Kept]:
         """Pass on the last files, end the process, and return the copies that stay."""
@@ -102,7 +110,8 @@ class FolderSync:
         make_private_directory(self.kept_in)
         maps = user_ids.find().uid_and_gid_maps, timeouts.HANG_S * timeouts.timeout_scale_factor()
         self._errors = self._opened.enter_context(tempfile.TemporaryFile())  # noqa: SIM115
-        arguments = json.dumps(maps), json.dumps([str(self.kept_in), self._delivers])
+        namespace = json.dumps(maps if self._as_containers else None)
+        arguments = namespace, json.dumps([str(self.kept_in), self._delivers])
         process = subprocess.Popen(  # noqa: S603
             [sys.executable, "-P", "-c", _PROGRAM, str(Path(__file__).parents[3]), *arguments],
             stdin=subprocess.PIPE,

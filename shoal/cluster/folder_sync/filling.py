@@ -118,4 +118,6 @@ def reduce(folder: SyncedFolder) -> None:
         if not (is_file(entry) or is_folder(entry)):
             continue
         own_rights = stat.S_IRWXU if is_folder(entry) else stat.S_IRUSR
-        folder.copy.set_rights(path, entry._replace(owner=(0, 0), mode=entry.mode | own_rights))
+        folder.copy.set_rights(
+            path, entry._replace(owner=(os.geteuid(), os.getegid()), mode=entry.mode | own_rights)
+        )

@@ -5,6 +5,7 @@ Each path is compared with its state on both sides at the last look, so events o
 
 from __future__ import annotations
 
+import os
 import posixpath
 import stat
 import time
@@ -12,7 +13,13 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
-from shoal.cluster.folder_sync.belonging import REPORT_SIGN_BYTES, REPORT_SIGNS, Belonging, folders_above
+from shoal.cluster.folder_sync.belonging import (
+    REPORT_SIGN_BYTES,
+    REPORT_SIGNS,
+    Belonging,
+    folders_above,
+    is_cache,
+)
 from shoal.cluster.folder_sync.tree import Entry, Tree, has_changed, is_file, is_folder, is_same_inode
 from shoal.cluster.folder_sync.watches import Change, Watches
 from shoal.linux import inotify
@@ -31,7 +38,7 @@ Pair = tuple[Entry | None, Entry | None]
 class SyncedFolder:
     """The path ``source`` and its copy, which has the same name in the folder ``place``.
 
-    Paths are relative to the parents of the two. This process must be root of the containers' user namespace.
+    Paths are relative to the parents of the two. This process must have the rights of the containers.
     Without ``delivers``, nothing arrives in the user's folder.
     """
 
@@ -59,6 +66,7 @@ class SyncedFolder:
         self._unwatched: dict[str, None] = {}
         self._postponed: set[str] = set()
         self._revision = 0
+        self._user, self._protects = os.geteuid(), True
 
     # -- what to look at ----------------------------------------------------------------------------
 
@@ -68,7 +76,7 @@ class SyncedFolder:
         self.seen[path] = (real, copy) if copy else (None, None)
         if not is_folder(real):
             self.belonging.add_her_file(path)
-        elif real.owner[0]:
+        elif real.owner[0] != self._user:
             self.belonging.add_her_foreign_folder(path)
         self._note_folder(path, copy)
 
@@ -129,6 +137,16 @@ class SyncedFolder:
             self._note_folder(path, None)
         self.held.clear()
         self.belonging.forget_writes()
+        self.sweep()
+
+    def share(self) -> None:
+        """Undo what is only in the copy, while programs use it. From now on, all their changes reach her."""
+        self.sweep()
+        for path in sorted(self.changed | self.held):
+            with suppress(OSError):
+                self._pass_to_copy(path, self.real.entry(path), self.copy.entry(path))
+        self._protects, self.belonging = False, Belonging()
+        self._hers.clear()
         self.sweep()
 
     def _look_into(self, folder: str, *, is_deep: bool) -> None:
@@ -221,9 +239,9 @@ class SyncedFolder:
             paths.discard(path)
 
     def _note_folder(self, path: str, copy: Entry | None) -> None:
-        is_foreign = copy is not None and is_folder(copy) and copy.owner[0] != 0
+        is_foreign = copy is not None and is_folder(copy) and copy.owner[0] != self._user
         is_closed = copy is not None and not copy.mode & stat.S_IXOTH
-        self.belonging.set_folder(path, is_foreign=is_foreign, is_closed=is_closed)
+        self.belonging.set_folder(path, is_foreign=is_foreign and self._protects, is_closed=is_closed)
 
     def _set_changed(self, path: str, is_changed: bool) -> None:
         if not is_changed:
@@ -233,7 +251,7 @@ class SyncedFolder:
         elif path not in self.changed:
             self.changed.add(path)
             self.belonging.set_written(path)
-            if is_file(self.seen[path][0]):
+            if is_file(self.seen[path][0]) and not is_cache(path):
                 self._read_watches[path] = self._watches.add(self.real, path, inotify.ACCESS)
 
     def _pass_rights(self, path: str, real: Entry | None, copy: Entry | None) -> None:
@@ -271,8 +289,8 @@ class SyncedFolder:
         self._make_parents(path, self.copy, self.real)
         copy = self.copy.entry(path)
         # An old file under a new name is still hers, and so is the journal of her own running server.
-        is_old = real.modified_ns < self._began_ns or real.owner[0] or self.belonging.files_named_in(path)
-        if is_old and not is_folder(real):
+        is_old = real.modified_ns < self._began_ns or real.owner[0] != self._user
+        if self._protects and not is_folder(real) and (is_old or self.belonging.files_named_in(path)):
             self._hers.add(path)
         if is_folder(real):
             if copy is None:

@@ -115,6 +115,12 @@ class SyncServer:
             folder.stale_reads.clear()
         return observed
 
+    def share(self) -> None:
+        """Undo what is only in the copies, and let all later changes reach the user's paths."""
+        self.catch_up()
+        for folder, _ in self._folders.values():
+            folder.share()
+
     def stores(self) -> list[str]:
         """Return the user's paths for the folders that stay with their copy as a whole."""
         self.catch_up()

@@ -17,8 +17,7 @@ from shoal.cluster.record import (
     require_cluster,
     require_running_cluster,
 )
-from shoal.cluster.simulated import mounted_folders, recording
-from shoal.cluster.stored_data import cannot_resume
+from shoal.cluster.simulated import recording
 from shoal.cluster.supervisor_process import start_supervisor
 from shoal.machine import durable_files
 
@@ -26,7 +25,10 @@ START = "start"
 """The checkpoint that every cluster saves automatically when it starts."""
 END = "end"
 """In a stopped cluster, the name of the moment at which it has stopped."""
+BEFORE_REWIND = "before-rewind-"
+"""With a number, the name of a checkpoint that has what a rewind would have discarded."""
 SAVED_MAX = 20
+"""How many checkpoints the user can save, and how many rewinds keep theirs."""
 NO_BLOCK = -1
 """The address block of a simulated cluster, which uses no addresses on this machine."""
 
@@ -44,20 +46,42 @@ def start(name: str, initial: recording.InitialState) -> Cluster:
         return start_supervisor(cluster, lifecycle.SIMULATED_SUPERVISOR, lambda _: None)
 
 
-def check_replay_spares_files(cluster: Cluster) -> None:
-    """Raise ClusterError if resuming a simulated cluster could repeat old writes to the user's files."""
+def save_work_before_rewind(cluster: Cluster, target: str) -> str:
+    """Save the present as a checkpoint if no other has all that the user has done; return its name or "".
+
+    The oldest such checkpoint makes room, unless it is the ``target`` of the rewind. Raises OSError.
+    """
+    path, names = cluster.directory / RECORDING, checkpoint_names(cluster)
+    work = _work_in(path)
+    if not work or any(_work_in(checkpoint_path(cluster, name))[: len(work)] == work for name in names):
+        return ""
+    automatic = [name for name in names if is_automatic(name)]
+    for name in set(automatic[: 1 - SAVED_MAX]) - {target}:
+        checkpoint_path(cluster, name).unlink()
+    number = max((int(name.removeprefix(BEFORE_REWIND)) for name in automatic), default=0) + 1
+    moment = f"{BEFORE_REWIND}{number}"
+    durable_files.replace_file(checkpoint_path(cluster, moment), path.read_bytes())
+    return moment
+
+
+def _work_in(path: Path) -> list[object]:
+    """Return the inputs of a recording that can change a cluster; none if it cannot be replayed."""
     try:
-        _, entries = recording.read(cluster.directory / RECORDING)
-        for source in sorted(mounted_folders.writable_bind_sources(entries)):
-            created_ns = checkpoint_path(cluster, START).stat().st_mtime_ns
-            if mounted_folders.has_changed(source, created_ns):
-                raise ClusterError(
-                    f"it would run all its programs again, and they can write to {source}, which has changed "
-                    f'since the cluster was created. "{suggested_command(f"rewind {END}", cluster.name)}" '
-                    "resumes it all the same."
-                )
-    except (ClusterError, OSError) as error:
-        raise cannot_resume(cluster.name, error) from None
+        _, entries = recording.read(path)
+    except ClusterError:
+        return []
+    work: list[object] = []
+    for _, entry in entries:
+        if isinstance(entry, recording.Ask) and entry.method not in ("GET", "HEAD"):
+            work.append((entry.node, entry.path, entry.query, entry.body))
+        elif isinstance(entry, recording.Send | recording.Change | recording.Inject | recording.Heal):
+            work.append(entry)
+    return work
+
+
+def is_automatic(moment: str) -> bool:
+    """Return whether a rewind has saved a checkpoint."""
+    return moment.startswith(BEFORE_REWIND) and moment.removeprefix(BEFORE_REWIND).isdecimal()
 
 
 def resume_at(cluster: Cluster, moment: str) -> None:
@@ -95,6 +119,9 @@ def checkpoint_path(cluster: Cluster, moment: str) -> Path:
 
 
 def checkpoint_names(cluster: Cluster) -> list[str]:
-    """Return the names of all checkpoints from `shoal save`, oldest first."""
+    """Return the names of all checkpoints from `shoal save`, then those of rewinds, oldest first."""
     paths = (cluster.directory / "saved").glob("*.jsonl")
-    return [path.stem for path in sorted(paths, key=lambda path: path.stat().st_mtime_ns)]
+    return [
+        path.stem
+        for path in sorted(paths, key=lambda path: (is_automatic(path.stem), path.stat().st_mtime_ns))
+    ]

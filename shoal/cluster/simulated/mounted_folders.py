@@ -1,55 +1,56 @@
-"""Finds the user's files that the replay of a simulated cluster could overwrite.
+"""Keeps the replay of a simulated cluster from repeating old writes to the user's files.
 
-A replay runs all programs again, on the real bind mounts. If nothing in a writable mount has changed since
-the cluster was created, then no program has written there, and no program will in the replay.
+A replay runs all programs again, so their writable mounts are private copies. Programs that still run at its
+end cannot get another mount. So their copies get her files back, and from then on pass on every change.
 """
 
 from __future__ import annotations
 
-import os
-from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
-import msgspec
-
-from shoal.cluster.simulated.recording import Ask, Timed
-
-
-def writable_bind_sources(entries: Iterable[Timed]) -> set[Path]:
-    """Return the paths of this machine that recorded requests have mounted with write access."""
-    sources: set[str] = set()
-    for _, entry in entries:
-        if isinstance(entry, Ask) and entry.path.endswith(("/create", "/update")):
-            with suppress(msgspec.DecodeError, AttributeError, TypeError):  # the host has refused it, too
-                sources.update(_writable_sources(msgspec.json.decode(entry.body)))
-    return {Path(source) for source in sources if str(source).startswith("/")}
+from shoal.cluster.folder_sync.client import FolderSync, SyncFailed
+from shoal.node.errors import Failed
+from shoal.node.model.mount import MountPoint
+from shoal.scenario.compose.binds import path_in_copies
+from shoal.simulator.kernel.private_files import is_program_folder
 
 
-def _writable_sources(body: dict[str, Any]) -> Iterator[str]:
-    """Yield the sources in the specification of a container, a service or a volume."""
-    spec = body.get("HostConfig") or (body.get("TaskTemplate") or {}).get("ContainerSpec") or {}
-    for bind in spec.get("Binds") or ():
-        source, _, rest = bind.partition(":")
-        if rest and "ro" not in rest.partition(":")[2].split(","):
-            yield source
-    for mount in spec.get("Mounts") or ():
-        if not mount.get("ReadOnly"):
-            yield mount.get("Source", "")
-    yield (body.get("DriverOpts") or {}).get("device", "")
+class ReplayedMounts:
+    """The copies of one attempt at a replay."""
 
+    def __init__(self) -> None:
+        self._sync = FolderSync(as_containers=False)
+        self._copies: dict[Path, Path] = {}
+        self._is_replaying = True
 
-def has_changed(source: Path, since_ns: int) -> bool:
-    """Return whether a file, or anything in a folder, has changed since a Unix time, or cannot be read."""
-    waiting = [source.resolve()]
-    try:
-        while waiting:
-            path = waiting.pop()
-            if os.lstat(path).st_ctime_ns > since_ns:
-                return True
-            if path.is_dir() and not path.is_symlink():
-                waiting += path.iterdir()
-    except OSError:
-        return True
-    return False
+    def source_of(self, mount: MountPoint) -> str:
+        """Return the path that a bind mount shows to a container that starts now. Raises Failed."""
+        source = Path(mount.source).resolve()
+        if not self._is_replaying or is_program_folder(mount.destination, mount.read_only):
+            return mount.source
+        if not (path_in_copies(source, self._copies) or mount.read_only) and source.exists():
+            try:
+                self._copies[source] = Path(self._sync.provide(source, ())["copy"])
+            except (SyncFailed, OSError) as error:
+                raise Failed(f"a replay needs a copy of {source}, but {error}") from None
+        self.catch_up()
+        return str(path_in_copies(source, self._copies) or mount.source)
+
+    def end_replay(self) -> None:
+        """Discard what the replay has changed, and give later containers the real paths."""
+        self._is_replaying = False
+        with suppress(SyncFailed):  # then nothing more reaches her files
+            self._sync.share()
+
+    def catch_up(self) -> None:
+        """Wait until the copies and the user's folders are in step."""
+        with suppress(SyncFailed):
+            self._sync.observe()
+
+    def close(self) -> None:
+        """Delete the copies. No program may run."""
+        if self._is_replaying:
+            self.end_replay()
+        with suppress(SyncFailed):
+            self._sync.finish()

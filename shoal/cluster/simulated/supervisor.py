@@ -36,7 +36,13 @@ from shoal.cluster.record import (
 from shoal.cluster.simulated import grpc_services, recording
 from shoal.cluster.simulated.driver import SimulationDriver
 from shoal.cluster.simulated.engine_sockets import SimulatedEngineApiProxy
-from shoal.cluster.simulated.lifecycle import SAVED_MAX, START, checkpoint_names, checkpoint_path
+from shoal.cluster.simulated.lifecycle import (
+    SAVED_MAX,
+    START,
+    checkpoint_names,
+    checkpoint_path,
+    is_automatic,
+)
 from shoal.cluster.wrong_host import WrongHostHintMiddleware
 from shoal.machine import durable_files
 from shoal.node.edge.http.engine_server import HttpServer
@@ -207,7 +213,8 @@ class SimulatedClusterSupervisor:
 
     def _save_checkpoint(self, moment: str) -> None:
         path = checkpoint_path(self._cluster, moment)
-        if len(checkpoint_names(self._cluster)) >= SAVED_MAX and not path.exists():
+        named = [name for name in checkpoint_names(self._cluster) if not is_automatic(name)]
+        if len(named) >= SAVED_MAX and not path.exists():
             raise ClusterError(f"{SAVED_MAX} moments are saved already: use one of their names again")
         recording.read(self._recording)  # raises if the recording is full, and so lacks inputs
         if path.exists():

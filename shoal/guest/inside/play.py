@@ -22,6 +22,7 @@ from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.guest.inside.device import GuestToHostConnection
 from shoal.guest.inside.layers import install_image_layers
 from shoal.guest.inside.testbed import GuestTestbed
+from shoal.guest.inside.written_files import MountWatcher
 from shoal.guest.messages import (
     Command,
     Data,
@@ -135,6 +136,8 @@ async def _deploy_and_play(
     stop, recording = _DebugPromptServer(device, testbed, name), RunRecording(keeps_output=True)
     project = DeployableComposeProject.from_compose_model(asked.model, deployed) if asked.model else None
 
+    mounts = MountWatcher(project)
+
     def emit(at: float, what: str) -> None:
         stop.start_waiting_for_debug_stop()
         device.send(Said(at, what))
@@ -162,18 +165,19 @@ async def _deploy_and_play(
         result = replace(result, notes=(*notes, *result.notes))
         journal, status = recording.journal, stop.kernel_status()
         times = recording.origin, journal.begin, journal.now
-        device.send(
-            Played(
-                result,
-                status,
-                recording.printed,
-                *times,
-                tuple(journal.records_for_initial_page_load),
-                stop.missing_kernel_features(),
-                tuple(recording.copies),
-                tuple(deployment.docker.found_passwords.items()),
-            )
+        played = Played(
+            result,
+            status,
+            recording.printed,
+            *times,
+            tuple(journal.records_for_initial_page_load),
+            stop.missing_kernel_features(),
+            tuple(recording.copies),
+            tuple(deployment.docker.found_passwords.items()),
         )
+        if request.variation.sends_files:
+            device.send(mounts.written_files())
+        device.send(played)
         device.restore_snapshot()
         stop.is_reached.set()
         await prompt

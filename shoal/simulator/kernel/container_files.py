@@ -262,7 +262,9 @@ class ContainerDirectoryManager:
         bind_mounts = []
         for number, (mount, mounted) in enumerate(zip(mounts, files.mounted, strict=True)):
             if mount.type == "bind":
-                source = mount.source
+                layer = mounted.files.writable_layer
+                assert isinstance(layer, DirectoryBackedFiles), "see file_system_from_real_path"
+                source = str(layer.folder)
             else:
                 name = f"volumes/{quote(mount.name, '')}" if mount.name else f"tmpfs/{identity}.{number}"
                 source = str(

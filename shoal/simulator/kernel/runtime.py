@@ -49,13 +49,14 @@ class VirtualTimeRuntime(SimulatedRuntime):
         python: Path | None = None,
         aborted: Callable[[str, str], None] = lambda _container, _reason: None,
         report_gap: Callable[[ContainerRecord, str, str], None] = lambda *_: None,
+        bind_source: Callable[[MountPoint], str] = lambda mount: mount.source,
     ) -> None:
         """Create a runtime that runs programs with ``python``, which defaults to Shoal's own interpreter.
 
         If a container's main program crashes or exceeds a limit of the simulation, the callback ``aborted``
-        receives the container's ID and the reason.
+        receives the container's ID and the reason. ``bind_source`` returns the path that a bind mount shows.
         """
-        self._aborted = aborted
+        self._aborted, self._bind_source = aborted, bind_source
         super().__init__(clock, rng, counters, bug, {"python": self._run_python, "python3": self._run_python})
         self.report_gap = report_gap
         self._interpreter = str(python or sys.executable)
@@ -91,7 +92,7 @@ class VirtualTimeRuntime(SimulatedRuntime):
 
     def file_system_for_mount(self, mount: MountPoint) -> InMemoryFileSystem:
         return (
-            file_system_from_real_path(Path(mount.source))
+            file_system_from_real_path(Path(self._bind_source(mount)))
             if mount.type == "bind"
             else super().file_system_for_mount(mount)
         )

@@ -6,7 +6,7 @@ import asyncio
 import os
 import signal
 from collections.abc import AsyncIterator, Mapping
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager, nullcontext, suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -29,6 +29,8 @@ from shoal.trial.engine.state import EngineSettings, EngineState, TestRun
 
 _PROBES = ("/_ping", "/version", "/info")
 """Test runners and shells ask for these without using Docker."""
+_READING_PROJECT = ("/build", "/containers/create")
+"""The client packs the context of a build, and Shoal looks for secrets in a new container's mounts."""
 _OF_BUILDKIT = ("session", "grpc")
 """Clients try these, and then build without BuildKit."""
 
@@ -62,7 +64,9 @@ class ProjectEngine:
                 subject = request.path.split("/")[1]
                 is_probe = request.method in ("GET", "HEAD") or subject in _OF_BUILDKIT
                 raise self.state.refusal(f"serve {request.method} /{subject}", reason, is_harmless=is_probe)
-            answer = await found[0].handler(request, *found[1])
+            reads_project = request.path in _READING_PROJECT
+            with self.state.settings.ignoring_reads() if reads_project else nullcontext():
+                answer = await found[0].handler(request, *found[1])
         except NodeError as error:
             answer = error_response(error)
         if isinstance(answer, HijackResponse):

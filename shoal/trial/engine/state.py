@@ -7,6 +7,7 @@ import math
 import time
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
@@ -48,6 +49,8 @@ class EngineSettings:
     view_copies: Mapping[Path, Path] | None = None
     """For each folder of the user, the copy that tests in a view see there; None without a view."""
     record_gap: Callable[[Gap], None] = lambda _: None
+    ignoring_reads: Callable[[], AbstractContextManager[None]] = nullcontext
+    """Returns a context in which reading the user's files does not count as a look at a service's results."""
     is_held_down: Callable[[str], bool] = lambda _: False
     """Returns whether a fault keeps a container of the project, or its host, down or frozen."""
     have_tests_called: Callable[[float], bool] = lambda _: False

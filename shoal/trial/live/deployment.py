@@ -107,6 +107,7 @@ class Deployment:
         stops = StopsOfTests(stage, services, self.options.settle_s)
         settings = EngineSettings(
             record_gap=stage.run.testbed.gaps().record,
+            ignoring_reads=self.sync.ignoring_reads,
             is_held_down=stops.is_held_down,
             have_tests_called=stops.have_tests_called,
             project=self.project,

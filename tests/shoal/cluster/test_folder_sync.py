@@ -161,8 +161,8 @@ def test_a_new_report_replaces_only_an_old_report(run):
 
 
 def test_reading_a_file_that_has_changed_only_in_the_copy_is_noticed(run):
-    real, copy = run.start({"log": "1", "same": "2"})
-    write(copy, {"log": "error"})
+    real, copy = run.start({"log": "1", "same": "2", "__pycache__/a.pyc": "3"})
+    write(copy, {"log": "error", "__pycache__/a.pyc": "4"})
     run.wait()
     with run.sync.ignoring_reads():
         files_of(real)

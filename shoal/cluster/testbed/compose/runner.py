@@ -146,7 +146,7 @@ class ComposeProjectRunner:
         self.notes: list[str] = []
         """For the result: which of the user's folders are copied, and which are real."""
         self.copy_notes: list[str] = []
-        """Those of the notes that are about copies."""
+        """Those of the notes that a script must see: no closing note will repeat them."""
         self.copies: PrivateCopies | None = None
         testbed.project = NAME
 
@@ -249,8 +249,8 @@ class ComposeProjectRunner:
             self._used.append(node)
             await copies.volumes.fill_volumes(node, volumes)
         if testbed.mounts_real_files:
-            self.copy_notes = [*copies.describe_copies()]
-            self.notes = [*self.copy_notes, *copies.describe_real_mounts()]
+            self.copy_notes = [*copies.volumes.notes, *self._ownerless_copies]
+            self.notes = [*copies.describe_copies(), *copies.describe_real_mounts()]
         for note in self.notes:
             self._log(f"note: {note}")
 
