@@ -298,3 +298,24 @@ def test_a_service_can_need_what_the_script_prepares(project):
     )
     script = f"touch schema\ndocker compose up --wait\ndocker compose run web {TEST} web:8000"
     assert links(project.try_script(script)) == {("(tests)", "web"), ("web", "store")}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "way",
+    ["image: 'alpine:built-in', volumes: ['./made:/made:ro']", "build: ., image: made"],
+    ids=["mount", "build"],
+)
+def test_the_project_runs_with_the_files_that_the_script_prepares(project, way):
+    (project.folder / "Dockerfile").write_text("FROM alpine:built-in\nCOPY made /made")
+    (project.folder / "made").write_text("stale")
+    os.utime(project.folder / "made", (0, 0))
+    keys = f"{way}, restart: always, command: sh -c 'cp /made /read; sleep 999'"
+    (project.folder / "compose.override.yaml").write_text(f"services: {{reader: {{{keys}}}}}")
+    script = f"""
+        echo fresh >made
+        docker compose up -d --build
+        test "$(docker compose exec -T reader cat /read)" = fresh
+        docker compose exec -T web {TEST} localhost:8000
+    """
+    assert ("(tests)", "web") in links(project.try_script(script))

@@ -18,7 +18,7 @@ x-balancer: &balancer
       END
       exec keepalived --dont-fork --log-console --vrrp --use-file /tmp/keepalived.conf
 x-web: &web
-  image: alpine
+  image: alpine:built-in
   init: true
   command: [httpd, -f, -h, /etc]
   ports: ["8080:80"]
@@ -33,4 +33,4 @@ services:
     depends_on: {lb1: {condition: service_healthy}}
   web1: {<<: *web, hostname: web1}
   web2: {<<: *web, hostname: web2}
-  client: {image: alpine, init: true, command: [sleep, infinity]}
+  client: {image: "alpine:built-in", init: true, command: [sleep, infinity]}

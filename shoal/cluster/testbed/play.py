@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from shoal.cluster import lifecycle
 from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, ComposeProjectRunner, Log, read_model
+from shoal.cluster.testbed.images.stand_ins import has_registry, with_originals_for_services
 from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
 from shoal.cluster.testbed.images.wanted import used_images
 from shoal.cluster.testbed.interrupts import run_until_interrupt
@@ -117,7 +118,11 @@ def _supply_images(
 ) -> ImageSupplier:
     project = DeployableComposeProject.from_compose_model(model, scenario) if model else None
     used, hosts = used_images(scenario, project), hosts_of_cluster(cluster)
-    images = ImageSupplier(used, hosts, log or (lambda _: None), local_images=local_images)
+    if needs_originals := has_registry(scenario.settings, cluster):
+        used = with_originals_for_services(used)
+    images = ImageSupplier(
+        used, hosts, log or (lambda _: None), local_images=local_images, needs_originals=needs_originals
+    )
     images.prepare()
     return images
 

@@ -26,7 +26,12 @@ from shoal.cluster.record import require_running_cluster
 from shoal.cluster.testbed.compose.runner import build_images
 from shoal.cluster.testbed.images.copies import layer_stores_folder
 from shoal.cluster.testbed.images.hosts import HostImages, ImageTransferFailed
-from shoal.cluster.testbed.images.stand_ins import describe_stand_in, stand_in_for
+from shoal.cluster.testbed.images.stand_ins import (
+    describe_stand_in,
+    has_registry,
+    stand_in_for,
+    with_originals_for_services,
+)
 from shoal.cluster.testbed.images.supply import ImageSupplier
 from shoal.cluster.testbed.images.wanted import WantedImage, is_built_in_image, is_wanted, used_images
 from shoal.guest.archives.cpio import CachedArchive, CpioWriter, get_or_create_cached_archive, proc_fd_path_of
@@ -141,6 +146,8 @@ def collect_scenario_images(
         IN_GROUP_0.fullmatch(service.get("user", "")) or service.get("group_add") for service in services
     )
     used = used_images(scenario, project)
+    if needs_originals := has_registry(scenario.settings, sources.cluster):
+        used = with_originals_for_services(used)
     if not (sources.cluster or has_builds or any(map(is_wanted, used))) and all(
         map(is_built_in_image, needed | later)
     ):
@@ -153,7 +160,13 @@ def collect_scenario_images(
         return images
     with _cluster_docker_socket(scenario, sources.cluster) as socket:
         host = HostImages(socket)
-        supplier = ImageSupplier(used, {"node-1": host}, progress.log, local_images=sources.local_images)
+        supplier = ImageSupplier(
+            used,
+            {"node-1": host},
+            progress.log,
+            local_images=sources.local_images,
+            needs_originals=needs_originals,
+        )
         supplier.prepare()
         images.notes = supplier.notes
         for note in supplier.notes:

@@ -46,6 +46,8 @@ class Definition:
     needs_one_host: bool = False
     own_services: frozenset[str] = frozenset()
     """The services that end by themselves, and that the tests start. Shoal does not start them."""
+    has_prepared_files: bool = False
+    """Whether the tests have written the files for its builds and mounts before Shoal starts it."""
 
 
 class ProjectRedefined(Exception):
@@ -94,6 +96,16 @@ class Declarations:
         model = {**latest.model, "services": without_keys(latest.model["services"], name)}
         reason = f"the tests start {name}, which ends by itself and so counts as a part of them"
         self.ask_for(replace(latest, model=model, reason=reason, own_services=latest.own_services | {name}))
+
+    @property
+    def may_lack_prepared_files(self) -> bool:
+        """Whether the running project may be older than the files that the tests prepare for it."""
+        return not (self.is_fixed or self.latest.has_prepared_files)
+
+    def start_with_prepared_files(self, reason: str) -> None:
+        """Ask for another start of the same project. One is enough, since each run prepares the same."""
+        if self.may_lack_prepared_files:
+            self.ask_for(replace(self.latest, reason=reason, has_prepared_files=True))
 
     async def learn(self, labels: Mapping[str, str], client: int, replica: int) -> bool:
         """Take the labels of a container that the Compose process ``client`` creates. Raises Unsupported.

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import json
+import tarfile
+import tempfile
 from collections.abc import AsyncGenerator
+from contextlib import suppress
 from dataclasses import replace
+from typing import IO
 from urllib.parse import urlencode
 
 from shoal.cluster.testbed.images.stand_ins import stand_in_for
@@ -33,7 +37,7 @@ REMEMBERED_MAX = 1000
 
 
 class ImageRoutes:
-    """The routes of images. Each image is built once, because the user's files do not change in a run."""
+    """The routes of images. Each image is built once, because each run of the tests prepares the same."""
 
     def __init__(self, state: EngineState) -> None:
         self._state, self._hosts = state, state.hosts
@@ -47,13 +51,11 @@ class ImageRoutes:
         holders = await self._find(name)
         is_missing = not holders or any(_is_imitation(name, identity) for identity in holders.values())
         if is_missing and name not in self._asked_for and len(self._asked_for) < REMEMBERED_MAX:
-            self._asked_for.add(name)
             try:
-                gaps = await asyncio.to_thread(self._state.settings.take_image, name, self._state.home)
+                await asyncio.to_thread(self._state.settings.take_image, name, self._state.home)
             except Unsupported as error:
-                raise Failed(str(error)) from None
-            for gap in gaps:
-                self._state.settings.record_gap(gap)
+                raise self._state.refusal(f"use the image {name}", str(error)) from None
+            self._asked_for.add(name)
             holders = await self._find(name)
         return holders
 
@@ -134,8 +136,7 @@ class ImageRoutes:
         if not source and service and self._has_arguments_of(request, service):
             source = image_of(self._state.settings.project.model, service)
         if source and (holders := await self._find(source)):
-            async for _ in request.iter_body_chunks():
-                pass  # the client reads the answer only after it has sent the context
+            await self._read_context(request, service)  # the client reads the answer only afterwards
             for host, identity in holders.items():
                 for reference in map(parse_image_reference, tags):
                     repository, _, tag = str(reference).rpartition(":")
@@ -159,6 +160,17 @@ class ImageRoutes:
         if not isinstance(answer, StreamingResponse):
             return answer
         return replace(answer, pieces=self._remembering(answer.pieces, query if tags else ""))
+
+    async def _read_context(self, request: Request, service: str) -> None:
+        """Receive the files of a build that is left out. If the tests have changed one, start again."""
+        declarations = self._state.settings.declarations
+        is_checked = bool(service) and declarations.may_lack_prepared_files
+        with tempfile.TemporaryFile() as context:
+            async for chunk in request.iter_body_chunks():
+                if is_checked:
+                    context.write(chunk)
+            if is_checked and (name := await asyncio.to_thread(_newer_file, context, self._state.run.began)):
+                declarations.start_with_prepared_files(f"the tests write {name} before they build {service}")
 
     async def _bring_built_images(self, host: str) -> None:
         """Give a host the images of the project, because a Dockerfile may start from them."""
@@ -215,6 +227,17 @@ def _is_imitation(name: str, identity: str) -> bool:
     if identity not in catalogue.built_in_image_records() or name.removeprefix("sha256:") in identity:
         return False
     return stand_in_for(WantedImage(name)) is not None
+
+
+def _newer_file(context: IO[bytes], since: float) -> str:
+    """Name a file in the context of a build that has changed since a time (Unix seconds); "" if none has."""
+    context.seek(0)
+    with suppress(tarfile.TarError), tarfile.open(fileobj=context) as archive:
+        for member in archive:
+            # Clients give the Dockerfile and its list of ignored files the time of the build.
+            if member.isfile() and member.mtime >= int(since) and ".docker" not in member.name:
+                return member.name
+    return ""
 
 
 def _json_query(request: Request, name: str) -> dict[str, str]:

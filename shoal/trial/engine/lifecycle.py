@@ -29,6 +29,7 @@ class LifecycleRoutes:
     @route("POST", "/containers/{id}/start")
     async def start_container(self, request: Request, term: str) -> Answer:
         """Start a container. A service that the tests have not stopped only shows its state again."""
+        await self._notice_prepared_mounts()
         await self._state.require_right_project()
         handle, host, request = await self._state.locate(request, term)
         await self._changer.before_use()
@@ -36,6 +37,16 @@ class LifecycleRoutes:
             return await self._hosts.send(host, request)
         await self._start(handle, request)
         return Response(204)
+
+    async def _notice_prepared_mounts(self) -> None:
+        """Ask for a new start if the tests write a mounted file, such as settings, before `up`."""
+        settings, run = self._state.settings, self._state.run
+        if run.changes.started or not settings.declarations.may_lack_prepared_files:
+            return
+        if settings.have_tests_called(run.changes.began):  # a service may have written it for them
+            return
+        if reason := await asyncio.to_thread(settings.find_written_mount, run.began):
+            settings.declarations.start_with_prepared_files(reason)
 
     async def _start(self, handle: Handle, request: Request) -> None:
         changes = self._state.run.changes

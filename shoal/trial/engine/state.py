@@ -40,7 +40,7 @@ class EngineSettings:
     """The project with the private copies of its data in place of the user's folders."""
     declarations: Declarations
     add_notes: Callable[..., None]
-    take_image: Callable[[str, str], Sequence[Gap]]
+    take_image: Callable[[str, str], None]
     """Brings an image to a host, if the user's engine has it or if it is imitated there. It blocks."""
     variables_for: Callable[[Sequence[str], str], Mapping[str, str]] = lambda *_: {}
     """Returns further variables for a process of the tests, given its environment and service container."""
@@ -53,6 +53,8 @@ class EngineSettings:
     """Returns a context in which reading the user's files does not count as a look at a service's results."""
     is_held_down: Callable[[str], bool] = lambda _: False
     """Returns whether a fault keeps a container of the project, or its host, down or frozen."""
+    find_written_mount: Callable[[float], str] = lambda _: ""
+    """Names a mount of a service that has changed since a time (Unix seconds); "" if none has. It blocks."""
     have_tests_called: Callable[[float], bool] = lambda _: False
     """Returns whether the tests have called the project since a time on the event loop's clock."""
 

@@ -18,7 +18,7 @@ from shoal.cluster.testbed.compose.private_copies import CopyPolicy
 from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, ComposeProjectRunner
 from shoal.cluster.testbed.temporary import IDLE_PAUSE_S
 from shoal.cluster.testbed.testbed import LiveTestbed
-from shoal.scenario.compose.binds import Bind
+from shoal.scenario.compose.binds import Bind, binds_of
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.play.run import Run
 from shoal.scenario.schema import model
@@ -27,6 +27,7 @@ from shoal.trial.engine.declaration import Declarations
 from shoal.trial.engine.state import EngineSettings
 from shoal.trial.live.images import supply_image
 from shoal.trial.live.running_services import RunningServices
+from shoal.trial.live.sharing import describe_changed_binds
 from shoal.trial.live.stops_of_tests import StopsOfTests
 from shoal.trial.live.tests_engine import (
     LiveTestsEngine,
@@ -109,6 +110,7 @@ class Deployment:
             record_gap=stage.run.testbed.gaps().record,
             ignoring_reads=self.sync.ignoring_reads,
             is_held_down=stops.is_held_down,
+            find_written_mount=lambda since: next(describe_changed_binds(binds_of(self.project), since), ""),
             have_tests_called=stops.have_tests_called,
             project=self.project,
             deployed=services.runner.project,

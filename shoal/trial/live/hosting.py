@@ -22,7 +22,7 @@ from shoal.cluster.testbed.compose.copy_messages import finish_copies
 from shoal.cluster.testbed.compose.runner import ComposeProgressLogger
 from shoal.cluster.testbed.compose_files import locate_project
 from shoal.cluster.testbed.images.hosts import ImageTransferFailed
-from shoal.cluster.testbed.images.stand_ins import preferring_original
+from shoal.cluster.testbed.images.stand_ins import has_registry, preferring_original
 from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
 from shoal.cluster.testbed.images.wanted import used_images
 from shoal.cluster.testbed.interrupts import run_until_interrupt
@@ -44,7 +44,7 @@ from shoal.scenario.worlds.testbed import Unsupported
 from shoal.trial.engine.declaration import Declarations, Definition, ProjectRedefined
 from shoal.trial.live.deployment import Deployment
 from shoal.trial.live.discovery import discover_project
-from shoal.trial.live.images import ImagesOfFirstCopy, unchosen_stand_ins
+from shoal.trial.live.images import ImagesOfFirstCopy
 from shoal.trial.live.own_servers import require_published_ports_free
 from shoal.trial.live.preparation import describe_definition, place_definition
 from shoal.trial.live.sharing import (
@@ -157,11 +157,13 @@ class _Starts:
             cluster = clusters.enter_context(starting)
             used = [*map(preferring_original, used_images(scenario, project))]
             images = ImageSupplier(
-                used, hosts_of_cluster(cluster), self.output.log, local_images=self.local_images
+                used,
+                hosts_of_cluster(cluster),
+                self.output.log,
+                local_images=self.local_images,
+                needs_originals=has_registry(scenario.settings, cluster),
             )
             images.prepare()
-            if gap := next(unchosen_stand_ins(images, cluster), None):
-                raise Unsupported(str(gap))
             self.add_notes(*images.notes)
             first = Deployment(
                 cluster=cluster,

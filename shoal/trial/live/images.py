@@ -4,43 +4,34 @@ from __future__ import annotations
 
 import tempfile
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import IO
 from urllib.parse import quote
 
-from shoal.cluster.record import cluster_directory_path, require_running_cluster
+from shoal.cluster.record import cluster_directory_path
 from shoal.cluster.testbed.images.hosts import HostImages
+from shoal.cluster.testbed.images.stand_ins import has_registry
 from shoal.cluster.testbed.images.supply import ImageSupplier, hosts_of_cluster
 from shoal.cluster.testbed.images.wanted import WantedImage
-from shoal.node.model.gaps import Gap
 from shoal.node.runtime import catalogue
 from shoal.scenario.compose.project import DeployableComposeProject
 
 
-def unchosen_stand_ins(supplier: ImageSupplier, cluster: str) -> Iterator[Gap]:
-    """Yield a gap for each built-in image in the place of an original, unless the user has chosen those."""
-    config = require_running_cluster(cluster).nodes[0].config
-    if not (config.internet or config.registry_mirror):
-        return
-    for name, reason in supplier.stand_ins.items():
-        yield Gap(
-            "imitated",
-            f"Shoal has only its built-in imitation of {name}, because {reason}",
-            "pull the original with your own engine. To choose the imitation, use the tag built-in, "
-            "or set SHOAL_NODE_INTERNET=false and no mirror",
-        )
-
-
 def supply_image(
     cluster: str, add_notes: Callable[..., None], name: str, host: str, *, local_images: bool
-) -> list[Gap]:
+) -> None:
     """Bring a host an image of the user's engine, or the original of an imitation. Raises Unsupported."""
     # The image of a step is taken if it is there. It is pulled only in the place of an imitation.
     wanted = WantedImage(name, host, prefers_original=True, step=0)
-    supplier = ImageSupplier([wanted], hosts_of_cluster(cluster), lambda _: None, local_images=local_images)
+    supplier = ImageSupplier(
+        [wanted],
+        hosts_of_cluster(cluster),
+        lambda _: None,
+        local_images=local_images,
+        needs_originals=has_registry({}, cluster),
+    )
     supplier.prepare()
     add_notes(*supplier.notes)
-    return [*unchosen_stand_ins(supplier, cluster)]
 
 
 class ImagesOfFirstCopy:

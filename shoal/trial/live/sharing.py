@@ -45,11 +45,16 @@ def written_by_tests(binds: Sequence[Bind], folder: Path, since: float) -> Itera
 
     A service would not see what isolated tests write there.
     """
+    inside = [bind for bind in binds if folder.resolve() in bind.source.parents]
+    return describe_changed_binds(inside, since)
+
+
+def describe_changed_binds(binds: Sequence[Bind], since: float) -> Iterator[str]:
+    """Yield a sentence for each mount with a file that has changed since a time (Unix seconds)."""
     for bind in binds:
-        if folder.resolve() in bind.source.parents:
-            paths = itertools.islice(_files_in(bind.source), FILES_MAX)
-            if any(os.path.exists(path) and path.stat().st_mtime > since for path in paths):
-                yield f"the tests write to {os.path.relpath(bind.source)}, which {bind.service} mounts"
+        paths = itertools.islice(_files_in(bind.source), FILES_MAX)
+        if any(os.path.exists(path) and path.stat().st_mtime > since for path in paths):
+            yield f"the tests write to {os.path.relpath(bind.source)}, which {bind.service} mounts"
 
 
 def _files_in(top: Path) -> Iterator[Path]:

@@ -1,4 +1,4 @@
-"""An imitation is never silent, and `shoal try` prefers the original."""
+"""An imitation is never silent, and a Compose project gets one only if the user has chosen that."""
 
 import json
 import socket
@@ -53,10 +53,10 @@ def test_each_report_says_it(sh, project, command, request):
 
 
 @pytest.mark.long
-def test_try_takes_the_original_from_a_registry_or_refuses(sh, project, registry):
+def test_a_project_gets_the_original_from_a_registry_or_is_refused(sh, project, registry):
     def run(mirror, command=TRY):
         settings = f"SHOAL_NODE_REGISTRY_MIRROR=http://{mirror} SHOAL_NODE_LAYER_STORE={sh.layers}-of-try"
-        return sh(f"{settings} {command.format('--json')} 2>&1; echo exit code $?", project)
+        return sh(f"{settings} {command.format('--json')} 2>&1 || echo exit code $?", project)
 
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
@@ -64,6 +64,8 @@ def test_try_takes_the_original_from_a_registry_or_refuses(sh, project, registry
             said = run(mirror)
             assert "only its built-in imitation of busybox:latest" in said
             assert said.endswith("exit code 2")
+    for command in ("shoal play s.yaml {}", "shoal sim s.yaml {}"):
+        assert "only its built-in imitation of busybox:latest" in run(registry, command)
     publish(image([busybox()]), f"{registry}/library/busybox:latest")
     assert "imitation" not in run(registry)
     said = run(registry, "shoal try --budget 1s {} -- docker run --rm alpine true")

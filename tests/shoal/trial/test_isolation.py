@@ -3,6 +3,7 @@
 import os
 import signal
 import socket
+import subprocess
 import time
 from contextlib import ExitStack
 from pathlib import Path
@@ -15,6 +16,7 @@ from shoal.cluster.processes import ignore_interrupts
 from shoal.scenario.compose.binds import Bind
 from shoal.scenario.compose.project import DeployableComposeProject
 from shoal.scenario.worlds.testbed import Unsupported
+from shoal.trial.engine import commands
 from shoal.trial.live import hosting, sharing
 from shoal.trial.live.own_servers import require_published_ports_free
 from shoal.trial.options import TryCommandOptions
@@ -118,11 +120,33 @@ def test_a_further_copy_publishes_each_port_once_and_not_at_localhost():
     ]
 
 
-def test_a_published_port_that_another_program_has_is_refused():
-    with socket.create_server(("127.0.0.1", 0)) as other:
-        project = DeployableComposeProject(published({"published": str(other.getsockname()[1])}), {})
+@pytest.mark.parametrize(
+    ("address", "protocol"), [("127.0.0.1", "tcp"), ("::1", "tcp"), ("127.0.0.1", "udp")]
+)
+def test_a_published_port_that_another_program_has_is_refused(address, protocol):
+    kind = socket.SOCK_STREAM if protocol == "tcp" else socket.SOCK_DGRAM
+    with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, kind) as other:
+        try:
+            other.bind((address, 0))
+        except OSError:
+            pytest.skip("this machine has no IPv6")
+        if protocol == "tcp":
+            other.listen()
+        port = {"published": str(other.getsockname()[1]), "protocol": protocol}
         with pytest.raises(Unsupported, match="another program"):
-            require_published_ports_free(project, print)
+            require_published_ports_free(DeployableComposeProject(published(port), {}), print)
+
+
+def test_sudo_docker_leads_to_the_project_and_any_other_command_to_sudo(tmp_path, monkeypatch):
+    for name in ("sudo", "docker"):
+        (tmp_path / name).write_text(f'#!/bin/sh\necho {name} "$@" "$DOCKER_HOST"')
+        (tmp_path / name).chmod(0o700)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.defpath}")
+    monkeypatch.setattr(commands, "compose_command", lambda: commands.PLUGIN)
+    variables = commands.write_commands(tmp_path / "commands", Path("/project.sock"))
+    script = "unset DOCKER_HOST; sudo docker ps; sudo -E docker ps; sudo -E id"
+    said = subprocess.check_output(["sh", "-c", script], env=variables, text=True)
+    assert said.splitlines() == [*["docker ps unix:///project.sock"] * 2, "sudo -E id "]
 
 
 @pytest.mark.parametrize(

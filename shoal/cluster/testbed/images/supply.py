@@ -35,7 +35,10 @@ def hosts_of_cluster(cluster: str) -> dict[str, HostImages]:
 
 
 class ImageSupplier:
-    """Brings the images ``used`` to ``hosts``. It asks the user's engine only with ``local_images``."""
+    """Brings the images ``used`` to ``hosts``. It asks the user's engine only with ``local_images``.
+
+    With ``needs_originals``, it refuses a built-in image in the place of one that it has looked for.
+    """
 
     def __init__(
         self,
@@ -44,15 +47,16 @@ class ImageSupplier:
         log: Callable[[str], None],
         *,
         local_images: bool,
+        needs_originals: bool = False,
     ) -> None:
+        self._needs_originals = needs_originals
         self._used, self._hosts, self._log = used, hosts, log
         self._wanted = [*filter(is_wanted, used)]
         self._engines = LocalEngines(is_enabled=local_images)
         self.notes: list[str] = []
         """For the result: which images come from the user's engine, are imitations, or are not built."""
         self.taken_layers: set[str] = set()
-        self.stand_ins: dict[str, str] = {}
-        """For each name that means an imitation, why the original is missing."""
+        self._failed_pulls: set[str] = set()
 
     def prepare(self) -> None:
         """Take the user's images, and pull the others that the set-up needs. Raises Unsupported.
@@ -92,15 +96,21 @@ class ImageSupplier:
         for node, host in self._hosts_of(use).items():
             if host.find_id(name) != imitation.id:
                 continue
-            if may_pull and name not in self.stand_ins:
+            reason = "it has not been pulled"
+            if may_pull and name not in self._failed_pulls:
                 self._log(f"Pulling {use.name} on {node}")
                 try:
                     host.pull(name, use.platform)
                     continue
                 except ImageTransferFailed as error:
-                    self.stand_ins[name] = str(error)
-                    self._log(f"Using the built-in {use.name}: {error}")
-            self.stand_ins.setdefault(name, "it has not been pulled")
+                    reason = str(error)
+                    self._failed_pulls.add(name)
+            if self._needs_originals and is_wanted(use):
+                raise Unsupported(
+                    f"Shoal has only its built-in imitation of {name}, because {reason}. "
+                    f"{self._advice(use)}. To choose the imitation, name {imitation.name}:{catalogue.TAG}, "
+                    "or set SHOAL_NODE_INTERNET=false and no registry_mirror"
+                )
             self._note(describe_stand_in(use, imitation))
 
     def require(self, use: WantedImage) -> None:

@@ -38,6 +38,8 @@ class WantedImage:
     """The index of the step that uses it; None if the set-up does."""
     is_required: bool = True
     """False if the scenario expects that step to fail."""
+    is_of_service: bool = False
+    """Whether a service of a Compose project runs it."""
 
 
 def wanted_images(scenario: Scenario, project: DeployableComposeProject | None) -> list[WantedImage]:
@@ -114,6 +116,7 @@ def _images_of_project(project: DeployableComposeProject) -> Iterator[WantedImag
                 service.get("pull_policy", ""),
                 prefers_original=service.get("pull_policy") == "always",
                 buildkit_feature=service.get(NOT_BUILT, ""),
+                is_of_service=True,
             )
     for host in project.nodes:
         for name in project.services_to_build_on_host(host, dockerfiles):
