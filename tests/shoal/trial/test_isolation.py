@@ -146,7 +146,7 @@ def test_sudo_docker_leads_to_the_project_and_any_other_command_to_sudo(tmp_path
     variables = commands.write_commands(tmp_path / "commands", Path("/project.sock"))
     script = "unset DOCKER_HOST; sudo docker ps; sudo -E docker ps; sudo -E id"
     said = subprocess.check_output(["sh", "-c", script], env=variables, text=True)
-    assert said.splitlines() == [*["docker ps unix:///project.sock"] * 2, "sudo -E id "]
+    assert said.splitlines() == [*["docker ps unix:///project.sock"] * 2, "sudo -E id unix:///project.sock"]
 
 
 @pytest.mark.parametrize(
