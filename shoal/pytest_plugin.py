@@ -1,6 +1,6 @@
 """Gives tests the fixture ``swarm``, and plays them with many seeds (docs/reference/experiments/testing.md).
 
-    def test_one_leader(swarm): ...           pytest --shoal-seeds 0-99
+    def test_one_leader(swarm): ...           pytest --shoal-seeds 100
 
 pytest loads this plugin wherever Shoal is installed. So it imports the rest of Shoal only when a test uses a
 swarm, and options and fixtures of the same name in a project's own conftest.py take precedence.
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 SEEDS_MAX = 100_000
 """The limit for one pytest run, which creates a test item for every seed during collection."""
+DEFAULT_SEEDS = "0-0"
 FIXTURE, SEED_FIXTURE = "swarm", "swarm_seed"
 GROUP = "shoal"
 ALIASES = {"--seeds": "shoal_seeds", "--live": "shoal_live"}
@@ -52,9 +53,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup(GROUP, "simulated swarms (the fixture swarm)")
     group.addoption(
         "--shoal-seeds",
-        default="0",
+        default=DEFAULT_SEEDS,
         metavar="SEEDS",
-        help="run each test that uses a swarm once for each of these seeds: 7, 0-99 or 3,8,20-29",
+        help="run each test that uses a swarm once for each seed: a count, or ranges such as 7-7 or 3,20-29",
     )
     group.addoption(
         "--shoal-live",
@@ -80,7 +81,7 @@ def pytest_load_initial_conftests(
     group = parser.getgroup(GROUP)
     if "--seeds" not in _options_of_other_plugins(parser):
         text = "an alias of --shoal-seeds"
-        group.addoption("--seeds", dest="shoal_seeds", default="0", metavar="SEEDS", help=text)
+        group.addoption("--seeds", dest="shoal_seeds", default=DEFAULT_SEEDS, metavar="SEEDS", help=text)
     if "--live" not in _options_of_other_plugins(parser):
         text = "an alias of --shoal-live"
         group.addoption("--live", dest="shoal_live", action="store_true", help=text)
@@ -122,7 +123,7 @@ def _patch_getoption_defaults(config: pytest.Config) -> None:
         if name in ALIASES and has_default and name not in _options_of_other_plugins(config._parser):
             is_given = any(word.partition("=")[0] == name for word in config.invocation_params.args)
             if not is_given and (
-                getoption(name) in (False, "0") or _is_given_with_shoal_prefix(config, name)
+                getoption(name) in (False, DEFAULT_SEEDS) or _is_given_with_shoal_prefix(config, name)
             ):
                 name = f"{name} (not given)"  # unknown to pytest, which then takes the default, or skips
         return getoption(name, *fallback, **named)
@@ -138,7 +139,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     """
     config = session.config
     for name in ALIASES.keys() & _options_of_other_plugins(config._parser):
-        has_value = config.getoption(ALIASES[name], False) not in (False, "0")
+        has_value = config.getoption(ALIASES[name], False) not in (False, DEFAULT_SEEDS)
         is_given = has_value and not _is_given_with_shoal_prefix(config, name)
         if is_given and not any(map(_uses_shoal, session.items)):
             raise pytest.UsageError(f"unrecognized arguments: {name}: name the folder of its conftest.py")
@@ -152,7 +153,7 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(_UndecidedExitCodePlugin())
     config.pluginmanager.register(UnreadFailuresPlugin())
     config.addinivalue_line("markers", "swarm(nodes=3, sites=...): the hosts of the fixture swarm")
-    if config.getoption("shoal_seeds", "0") != "0":
+    if config.getoption("shoal_seeds", DEFAULT_SEEDS) != DEFAULT_SEEDS:
         _selected_seeds(config)  # during collection, a wrong value would be an error of each test file
 
 
@@ -160,21 +161,10 @@ def _selected_seeds(config: pytest.Config) -> Sequence[int]:
     from shoal.cli.seed_ranges import parse_seeds
 
     try:
-        return parse_seeds(config.getoption("shoal_seeds", "0"), limit=SEEDS_MAX)
+        return parse_seeds(config.getoption("shoal_seeds", DEFAULT_SEEDS), limit=SEEDS_MAX, count_from=0)
     except ValueError as error:
         option = "--shoal-seeds" if _is_given_with_shoal_prefix(config, "--seeds") else "--seeds"
         raise pytest.UsageError(f"{option}: {error}") from None
-
-
-def pytest_report_header(config: pytest.Config) -> list[str]:
-    """Add a note to pytest's header that `--shoal-seeds N` runs only the seed N.
-
-    Users may expect N seeds, because that is what `shoal sim --seeds N` runs.
-    """
-    text = config.getoption("shoal_seeds", "0")
-    if not text.isdecimal() or int(text) < 2:
-        return []
-    return [f"shoal: only seed {text} runs; for a range of seeds, write --shoal-seeds 0-{text}"]
 
 
 # -- the fixtures ---------------------------------------------------------------------------------
@@ -394,4 +384,5 @@ def _replay_command(item: pytest.Item, swarm: Swarm) -> str:
     file = os.path.relpath(item.path, item.config.invocation_params.dir)
     _, separator, name = item.nodeid.partition("::")
     test = shlex.quote(f"{file}{separator}{name}".removesuffix(f"[seed-{swarm.seed}]"))
-    return f"pytest {test} --shoal-seeds {swarm.seed}{'' if swarm.is_simulated else ' --shoal-live'}"
+    live = "" if swarm.is_simulated else " --shoal-live"
+    return f"pytest {test} --shoal-seeds {swarm.seed}-{swarm.seed}{live}"

@@ -17,10 +17,11 @@ from msgspec.structs import replace
 from shoal.advice.suggestions import suggested_command
 from shoal.cli.results import Report, ResultWriter
 from shoal.cli.scenario_results import scenario_report
-from shoal.cli.seed_ranges import is_seed_count
 from shoal.cli.terminal import print_stderr_line, set_status_line
 from shoal.cluster.testbed.compose.runner import project_env_var_assignments, read_model
 from shoal.machine.installation import manual_page
+from shoal.node.edge.keeper.disk.requests import DEVICE as FUSE_DEVICE
+from shoal.node.model.gaps import Gap
 from shoal.scenario.files.load import ScenarioError, resolve_references
 from shoal.scenario.files.write import scenario_to_short_yaml
 from shoal.scenario.results.outcomes import RUN_IS_COMPLETE
@@ -29,10 +30,9 @@ from shoal.scenario.results.survey import Survey
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.survey.derivation import derive_scenario, describe_survey
 
-SEEDS = 10
-"""One cycle of the common recipe's themes."""
-FIRST_SEED = 1
-"""This seed is about failovers, which lose writes more often than the power failures of seed 0."""
+DEFAULT_SEEDS = "1-10"
+"""One cycle of the common recipe's themes. It begins with failovers, which lose writes more often than the
+power failures of seed 0."""
 SINGLE_RUN_OPTIONS = ("debug", "stop_at", "without", "replay", "trace")
 
 
@@ -40,10 +40,13 @@ def with_default_seeds(options: dict[str, Any]) -> dict[str, Any]:
     """Return the options of a command for a Compose file, which searches unless it is told one seed."""
     if click.get_current_context().get_parameter_source("seed") is ParameterSource.COMMANDLINE:
         return options
-    seeds = options["seeds"]
-    if seeds is None and options["budget"] is None and not any(map(options.get, SINGLE_RUN_OPTIONS)):
-        seeds = str(SEEDS)
-    return options | {"seeds": seeds, "seed": FIRST_SEED if seeds is None or is_seed_count(seeds) else 0}
+    if (
+        options["seeds"] is None
+        and options["budget"] is None
+        and not any(map(options.get, SINGLE_RUN_OPTIONS))
+    ):
+        return options | {"seeds": DEFAULT_SEEDS}
+    return options
 
 
 @dataclass(slots=True)
@@ -87,6 +90,16 @@ class ProjectSurvey:
         unchecked = RUN_IS_COMPLETE.unchecked(problems[0], advice, *problems[1:])
         self._result = replace(result.with_further_outcome(unchecked), has_failed_set_up=True)
         return writer.run_and_write(self)
+
+    @property
+    def gaps(self) -> list[Gap]:
+        """What the saved scenario leaves out, although the project calls for it."""
+        survey = self._result.survey if self._result else None
+        gaps = list(survey.gaps if survey else ())
+        if not self.has_data_folders:
+            remedy = f'give access to {FUSE_DEVICE}, or use "{self._command("sim")}"'
+            gaps.append(Gap("dropped", "no power failure was tested", remedy))
+        return gaps
 
     def run(self) -> None:
         """Do nothing, because the survey is over."""

@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
 from shoal.cli.results import Report
+from shoal.node.model.gaps import Gap
 from shoal.report.data_folders import write_damaged_folders
 from shoal.report.folder import write_lines, write_run_folder
 from shoal.report.junit import junit
 from shoal.report.operator import operator_lines
 from shoal.report.summary import summary
+from shoal.scenario.results.gaps import doubts_from
+from shoal.scenario.results.outcomes import SHOAL_IS_SOUND
 from shoal.scenario.results.result import Result
 from shoal.scenario.schema.model import Scenario
 from shoal.scenario.worlds.transcript import ContainerLogGap, ContainerOutput
@@ -25,6 +28,13 @@ if TYPE_CHECKING:
 NOT_RECORDED = ContainerOutput(
     gaps=(ContainerLogGap("", "Shoal was interrupted before it had recorded them"),)
 )
+
+
+def with_gaps(result: Result, gaps: Sequence[Gap]) -> Result:
+    """Return a run's result with the gaps that the command has met before it."""
+    if not gaps:
+        return result
+    return result.with_further_outcome(SHOAL_IS_SOUND.judged(doubts_from(gaps)))
 
 
 def scenario_report(

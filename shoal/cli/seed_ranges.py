@@ -39,7 +39,7 @@ def parse_seeds(text: str, *, limit: int = SEEDS_MAX, count_from: int | None = N
 def _parse_range(part: str) -> range:
     match = _PART.fullmatch(part.strip())
     if match is None:
-        raise ValueError(f'"{part}" is no seed or range: write 7, 0-99 or 3,8,20-29')
+        raise ValueError(f'"{part}" is no seed or range: write 20, 0-99 or 3,8,20-29')
     first, last = int(match[1]), int(match[2] or match[1])
     if first > last:
         raise ValueError(f'"{part}" is empty, because the smaller number comes first: write {last}-{first}')

@@ -79,6 +79,9 @@ def search_for_failures(
                 for group in search.groups.values():
                     if group.first is run and search.options.keeps_going:
                         print_stderr_line(f"seed {run.seed} has failed: {group.failure_description}")
+    except BaseException:
+        search.is_interrupted = True
+        raise
     finally:
         if search.run_count:
             click.echo("\n".join(search.summary_lines(again)), err=err)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import dataclasses
 import shlex
-from collections.abc import Mapping
+from collections.abc import Generator, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -15,12 +16,13 @@ from msgspec.structs import replace
 
 from shoal.cli.output import print_next_step, print_table
 from shoal.cli.results import Report, ResultWriter
-from shoal.cli.scenario_results import scenario_report
+from shoal.cli.scenario_results import scenario_report, with_gaps
 from shoal.cli.seed_ranges import is_seed_count
 from shoal.cli.seeds import SeedSearchRequest, iter_runs_showing_progress, search_for_failures
 from shoal.cli.terminal import print_stderr_line, set_status_line
 from shoal.engines.engine import Engine
 from shoal.judge.values import counted
+from shoal.node.model.gaps import Gap
 from shoal.pools.dask_pool import dask_executor
 from shoal.report import reconvergence
 from shoal.report.junit import junit
@@ -55,6 +57,8 @@ class SimulationRunner:
     request: SeedSearchRequest | None
     writer: ResultWriter
     options: Mapping[str, Any]
+    gaps: Sequence[Gap] = ()
+    """What the survey of a Compose project has left out of the scenario."""
     _search: SeedSearch[Result] | None = None
     _played: _PlayedFile | None = None
     """The run that the files show: after shrinking, that of the smallest scenario."""
@@ -110,7 +114,7 @@ class SimulationRunner:
         else:
             seed = self.request.seeds[0] if self.request else self.options["seed"]
             result = _unfinished_run(engine, scenario, seed)
-        result = replace(result, engine_reason=str(engine.choice))
+        result = with_gaps(replace(result, engine_reason=str(engine.choice)), self.gaps)
         if is_interrupted:
             result = result.with_further_outcome(RUN_IS_COMPLETE.judged(INTERRUPTED))
         as_played = engine.scenario_for_seed(scenario, result.seed)
@@ -132,7 +136,7 @@ class SimulationRunner:
         engine, search = self.engine, request.new_search(self.scenario.accept)
         self._search = search
         with dask_executor(self.options["on"], insecure=self.options["insecure"]) as machines:
-            runs = engine.play_seeds(self.scenario, request.seeds, machines)
+            runs = self._with_gaps(engine.play_seeds(self.scenario, request.seeds, machines))
             search_for_failures(
                 search, runs, partial(engine.replay_command, engine.file), err=self.writer.as_json
             )
@@ -140,6 +144,11 @@ class SimulationRunner:
         if self.writer.needs_recording and worst.passed:  # passed runs of a search keep no events
             return engine.play_scenario(self.scenario, worst.seed, None)
         return worst
+
+    def _with_gaps(self, runs: Generator[Result, None, None]) -> Generator[Result, None, None]:
+        with closing(runs):
+            for run in runs:
+                yield with_gaps(run, self.gaps) if run.passed else run
 
     def _shrink(self, result: Result) -> None:
         """Find the smallest scenario that fails in the same way, and save it as FILE.smaller.yaml."""

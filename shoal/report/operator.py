@@ -53,13 +53,6 @@ def _describe_pass(result: Result) -> list[str]:
     subject = join_names(list(stores)) or "the system"
     writes, faults = counted(coverage.confirmed, "confirmed write"), coverage.describe_faults_under_load()
     lines = [f"No check of {subject} failed in {faults}, with {writes}."]
-    unkept = (
-        note
-        for workload in result.workloads
-        if workload.store
-        for note in workload.store.describe_unkept_data()
-    )
-    lines += [f"But {note}." for note in dict.fromkeys(unkept)]
     if coverage.restarted:
         name, end = next(iter(coverage.restarted.items()))
         lines.append(

@@ -86,6 +86,7 @@ class SeedSearch(Generic[RunT]):
         """What the runs have covered, except the undecided ones."""
         self.failed_set_up: Result | None = None
         """The run whose system did not start. It ends the search, because the next seed would fare alike."""
+        self.is_interrupted = False
         self.took_s = 0.0
         self._clock = clock
         self._undecided_seeds: list[int] = []
@@ -148,7 +149,9 @@ class SeedSearch(Generic[RunT]):
         if self.planned is not None and self.run_count < self.planned:
             unplayed = self.planned - self.run_count
             text += f"; {unplayed} {'was' if unplayed == 1 else 'were'} not played"
-        if self.failed_set_up:
+        if self.is_interrupted:
+            text += "; the search was interrupted"
+        elif self.failed_set_up:
             text += f"; the system did not start with seed {self.failed_set_up.seed}, so the search has ended"
         elif len(self.groups) >= GROUPS_MAX:
             text += f"; a search ends at {GROUPS_MAX} different failures"
@@ -184,6 +187,8 @@ class SeedSearch(Generic[RunT]):
     def opening_lines(self) -> list[str]:
         """Return the sentences for an operator, with which the summary of a store's search begins."""
         if not isinstance(worst := self.runs.worst_run, Result):
+            return []
+        if worst.passed and self.is_interrupted:  # the seeds that were cut short may have been failing
             return []
         if worst.passed and self.coverage:
             return operator_lines(replace(worst, coverage=self.coverage))

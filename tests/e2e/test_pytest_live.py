@@ -31,5 +31,5 @@ def test_a_test_runs_on_a_live_cluster(pytester: pytest.Pytester, lab_home: Path
     told = pytester.runpytest_subprocess("--shoal-live", "--shoal-seeds", "0-1")
     told.assert_outcomes(passed=1, failed=1)
     told.stdout.fnmatch_lines(
-        ["* s  clock  ready", "Play it again: pytest *::test_restart --shoal-seeds 1 --shoal-live"]
+        ["* s  clock  ready", "Play it again: pytest *::test_restart --shoal-seeds 1-1 --shoal-live"]
     )

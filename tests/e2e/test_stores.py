@@ -237,6 +237,14 @@ def test_a_store_passes_although_its_project_has_flaws_that_lose_no_write(shoal,
 
 
 @pytest.mark.long
+def test_a_store_without_a_volume_does_not_pass(shoal, fuse):
+    services = {"db": {"image": "redis", "command": f"redis-server {DURABLE}"}}
+    done = shoal("play", "compose.yaml", "--seeds", "2-2", services=services)
+    assert done.returncode in (1, 3), done.stdout + done.stderr
+    assert "outside every named volume" in done.stdout
+
+
+@pytest.mark.long
 def test_a_cluster_with_a_member_that_does_not_start_does_not_pass(shoal):
     broken = {"image": "redis", "command": "redis-server --replicaof r1 7001 --no-such-option"}
     done = shoal("play", "compose.yaml", services={"r1": SENTINELS["r1"], "r2": broken})

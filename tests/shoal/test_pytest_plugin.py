@@ -36,10 +36,10 @@ def test_a_failure_has_its_seed_its_story_and_its_command(pytester: pytest.Pytes
             "*what happened with seed 4*",
             "* s  test  node-1: docker run --name web python",
             "* s  web   hello from seed",
-            f"Play it again: pytest {file.name}::test_luck --shoal-seeds 4",
+            f"Play it again: pytest {file.name}::test_luck --shoal-seeds 4-4",
         ]
     )
-    again = pytester.runpytest(f"{file.name}::test_luck", "--shoal-seeds", "4")
+    again = pytester.runpytest(f"{file.name}::test_luck", "--shoal-seeds", "4-4")
     again.assert_outcomes(failed=1)
 
 
@@ -55,14 +55,15 @@ def test_the_command_starts_where_pytest_was_started(
         "        assert not size\n"
     )
     monkeypatch.chdir(pytester.path / "tests")
-    told = pytester.runpytest("--seeds=2")
+    told = pytester.runpytest("--seeds=2-2")
     told.stdout.fnmatch_lines(
-        ["Play it again: pytest 'test_it.py::TestSwarm::test_size[[]*]' --shoal-seeds 2"]
+        ["Play it again: pytest 'test_it.py::TestSwarm::test_size[[]*]' --shoal-seeds 2-2"]
     )
 
 
 @pytest.mark.parametrize(
-    ("text", "played"), [("7", [7]), ("0-2", [0, 1, 2]), ("3,8,1-2", [3, 8, 1, 2]), ("5,4-6", [5, 4, 6])]
+    ("text", "played"),
+    [("2", [0, 1]), ("7-7", [7]), ("0-2", [0, 1, 2]), ("3,8,1-2", [3, 8, 1, 2]), ("5,4-6", [5, 4, 6])],
 )
 def test_seeds_have_several_forms(pytester: pytest.Pytester, text: str, played: list[int]) -> None:
     pytester.makepyfile("def test_seed(swarm_seed): print('seed', swarm_seed)")
@@ -96,7 +97,7 @@ p swarm.containers["web"].status
 p swarm.now
 quit
 """
-    told = pytester.run(sys.executable, "-m", "pytest", "--seeds=4", "--pdb", stdin=commands)
+    told = pytester.run(sys.executable, "-m", "pytest", "--seeds=4-4", "--pdb", stdin=commands)
     told.stdout.fnmatch_lines(
         ["*what happened with seed 4*", "(Pdb) 1.*", "(Pdb) 'hello from seed'", "(Pdb) 'exited'", "(Pdb) 1.*"]
     )
@@ -132,7 +133,7 @@ def test_several_processes_share_the_seeds(pytester: pytest.Pytester) -> None:
     told = pytester.runpytest_subprocess("--seeds", "2-4", "-n", "2")
     told.assert_outcomes(passed=2, failed=1)
     told.stdout.fnmatch_lines(
-        ["* s  web   hello from seed", "Play it again: pytest *::test_luck --shoal-seeds 4"]
+        ["* s  web   hello from seed", "Play it again: pytest *::test_luck --shoal-seeds 4-4"]
     )
 
 
@@ -218,13 +219,13 @@ def test_own_options_of_any_kind_and_in_any_folder(pytester, folder, option, def
     pytester.runpytest().assert_outcomes(passed=1)
 
 
-@pytest.mark.parametrize(("arguments", "seeds"), [((), None), (("--seeds", "0"), "0")])
+@pytest.mark.parametrize(("arguments", "seeds"), [((), None), (("--seeds", "0-0"), "0-0")])
 def test_a_default_of_getoption_counts_unless_the_option_is_given(pytester, arguments, seeds):
     pytester.makepyfile(f"""
         def test_it(pytestconfig):
             assert pytestconfig.getoption("--seeds", default=None) == {seeds!r}
             assert pytestconfig.getoption("--live", "never") == "never"
-            assert (pytestconfig.getoption("--seeds"), pytestconfig.getoption("--live")) == ("0", False)
+            assert (pytestconfig.getoption("--seeds"), pytestconfig.getoption("--live")) == ("0-0", False)
     """)
     pytester.runpytest(*arguments).assert_outcomes(passed=1)
 
@@ -289,9 +290,3 @@ def test_the_full_names_work_beside_a_projects_own_options(pytester, folder):
     pytester.runpytest("--shoal-seeds", "3-4").assert_outcomes(passed=3)
     pytester.runpytest("--shoal-seeds=3-4", "--shoal-live", "-k", "test_own").assert_outcomes(passed=1)
     pytester.runpytest("--shoal-seeds", "x").stderr.fnmatch_lines(["*--shoal-seeds: *"])
-
-
-def test_the_header_says_that_a_number_is_one_seed(pytester):
-    pytester.makepyfile("def test_seed(swarm_seed): pass")
-    pytester.runpytest("--shoal-seeds", "100").stdout.fnmatch_lines(["shoal: only seed 100 runs*0-100"])
-    pytester.runpytest("--shoal-seeds", "0-2").stdout.no_fnmatch_line("shoal: only*")

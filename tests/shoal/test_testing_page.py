@@ -66,8 +66,8 @@ def test_an_example_fails_until_it_is_changed(tmp_path: Path, example: str, foun
     shutil.copytree(ROOT / "examples" / example, folder)
     failure = run(folder, "0-99")
     assert found in failure
-    seed = int(re.findall(r"--shoal-seeds (\d+)$", failure, re.MULTILINE)[0])
+    seed = re.findall(r"--shoal-seeds (\d+-\d+)$", failure, re.MULTILINE)[0]
 
     for changes in CHANGES.findall((folder / "README.md").read_text()):
         change(folder, changes)
-    assert "1 passed" in run(folder, str(seed))
+    assert "1 passed" in run(folder, seed)

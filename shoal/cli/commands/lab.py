@@ -199,14 +199,13 @@ def _make_room_in_console(name: str) -> None:
 @command.command()
 @click.option(
     "--seeds",
-    default="1",
     metavar="COUNT|RANGES",
-    help="Check your program or image with several seeds. Give a count, or ranges such as 1-20 or "
-    "3,7,20-25. Your own seed is always included.",
+    help="Check your program or image with these seeds, beside your own. Give a count (starting at 0), or "
+    "ranges such as 1-20 or 3,7,20-25.",
 )
 @name_option
 @json_option
-def check(seeds: str, name: str, as_json: bool) -> int:
+def check(seeds: str | None, name: str, as_json: bool) -> int:
     """Check your cluster, program or image, and explain each lost point.
 
     Exit code 0: you have all points. 1: a check fails. 3: no check fails, but a check is undecided.
@@ -216,9 +215,8 @@ def check(seeds: str, name: str, as_json: bool) -> int:
     with convert_lab_errors("checking"):
         place = lab_folder_to_run()
         has_cluster = place.parsed_lab.answer_kind == "commands"
-        chosen = dict.fromkeys(
-            [place.student_seed, *parse_seeds_option(seeds, place.student_seed, limit=GRADE_SEEDS_MAX)]
-        )
+        further = () if seeds is None else parse_seeds_option(seeds, 0, limit=GRADE_SEEDS_MAX)
+        chosen = dict.fromkeys([place.student_seed, *further])
         if has_cluster and len(chosen) > 1:
             raise click.UsageError("answer.sh works only with your own seed: leave out --seeds")
         progress = set_status_line if as_json else print_progress

@@ -20,6 +20,8 @@ from shoal.cli.seeds import (
 )
 
 if TYPE_CHECKING:
+    from shoal.cli.compose_search import ProjectSurvey
+    from shoal.node.model.gaps import Gap
     from shoal.scenario.results.result import Result
     from shoal.scenario.schema.model import Scenario
 
@@ -79,11 +81,13 @@ def command(
 
         options = with_default_seeds(options)
     request = seed_search_from_options(options)
+    gaps: list[Gap] = []
     try:
         if is_project:
-            if isinstance(derived := _derive_scenario(file, name or "", writer, python, options), int):
+            survey = _survey_of(file, name or "", python, options)
+            if isinstance(derived := survey.scenario_file_or_exit_code(writer), int):
                 return derived
-            file = derived
+            file, gaps = derived, survey.gaps
         scenario = load(file, allow_local=options["allow_local"], read_model=read_model)
         scenario = with_accepted_ids(scenario, options["accept"])
         scenario = structs.replace(scenario, settings={**scenario.settings, **python})
@@ -99,6 +103,7 @@ def command(
             writer=writer,
             cluster=name or "",
             python=python.get("python", ""),
+            gaps=gaps,
             accepted_ids=options["accept"],
             allows_local=options["allow_local"],
             local_images=not options["no_local_images"],
@@ -108,10 +113,8 @@ def command(
         return report_error(error)
 
 
-def _derive_scenario(
-    project: Path, cluster: str, writer: ResultWriter, python: dict[str, str], options: dict[str, Any]
-) -> Path | int:
-    """Return the file of the scenario for a project's stores, or an exit code. Raises as a run does."""
+def _survey_of(project: Path, cluster: str, python: dict[str, str], options: dict[str, Any]) -> ProjectSurvey:
+    """Return the survey that finds a project's stores on a live cluster."""
     from msgspec import structs
 
     from shoal.cli.compose_search import ProjectSurvey
@@ -134,4 +137,4 @@ def _derive_scenario(
     has_fuse = bool(cluster) or os.access(FUSE_DEVICE, os.R_OK | os.W_OK)
     if not has_fuse:
         click.echo(f"Not tested: power failures, because they need access to {FUSE_DEVICE}.", err=True)
-    return ProjectSurvey(project, "play", survey, has_fuse).scenario_file_or_exit_code(writer)
+    return ProjectSurvey(project, "play", survey, has_fuse)

@@ -29,7 +29,9 @@ from shoal.cli.terminal import StatusLine, print_stderr_line
 from shoal.machine.architecture import why_no_guest_kernel
 
 if TYPE_CHECKING:
+    from shoal.cli.compose_search import ProjectSurvey
     from shoal.engines.engine import Engine
+    from shoal.node.model.gaps import Gap
     from shoal.scenario.results.result import Result
     from shoal.scenario.schema.model import Scenario
 
@@ -140,11 +142,13 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
         options = with_default_seeds(options)
     _check_options(options | {"report": writer.html, "junit": writer.junit})
     seed, request = options["seed"], seed_search_from_options(options)
+    gaps: list[Gap] = []
     try:
         if is_project:
-            if isinstance(derived := _derive_scenario(file, writer, options), int):
+            survey = _survey_of(file, options)
+            if isinstance(derived := survey.scenario_file_or_exit_code(writer), int):
                 return derived
-            file = derived
+            file, gaps = derived, survey.gaps
         scenario, engine = _load_scenario_and_engine(file, options)
         with closing(engine):
             if options["debug"] or options["stop_at"] is not None:
@@ -155,13 +159,13 @@ def command(file: Path, writer: ResultWriter, **options: Any) -> int:
                 return verdict.exit_code
             if request is not None and options["reconvergence"]:
                 return writer.run_and_write(ReconvergenceRunner(engine, scenario, request, writer, options))
-            return writer.run_and_write(SimulationRunner(engine, scenario, request, writer, options))
+            return writer.run_and_write(SimulationRunner(engine, scenario, request, writer, options, gaps))
     except (ScenarioError, Unsupported, ConfigError, NodeError) as error:
         return report_error(error)
 
 
-def _derive_scenario(project: Path, writer: ResultWriter, options: dict[str, Any]) -> Path | int:
-    """Return the file of the scenario for a project's stores, or an exit code. Raises as a run does."""
+def _survey_of(project: Path, options: dict[str, Any]) -> ProjectSurvey:
+    """Return the survey that finds a project's stores in the guest kernel. Raises UsageError."""
     from contextlib import closing
 
     from msgspec.structs import replace
@@ -190,7 +194,7 @@ def _derive_scenario(project: Path, writer: ResultWriter, options: dict[str, Any
         with closing(GuestKernelEngine(project, engine_options, choice)) as engine:
             return engine.survey_stores(scenario)
 
-    return ProjectSurvey(project, "sim", survey).scenario_file_or_exit_code(writer)
+    return ProjectSurvey(project, "sim", survey)
 
 
 def _load_scenario_and_engine(file: Path, options: dict[str, Any]) -> tuple[Scenario, Engine]:

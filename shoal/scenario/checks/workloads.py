@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from msgspec.structs import replace
 
@@ -11,6 +11,7 @@ from shoal.scenario.checks.evidence import CheckResult, RunObservations
 from shoal.scenario.results.outcomes import CheckOutcome, Claim
 from shoal.scenario.results.stores import StoreResult
 from shoal.scenario.results.workload_result import WorkloadResult
+from shoal.scenario.schema.variant import ScenarioWithChangedFaults
 
 HISTORY_IS_RIGHT = "history is right"
 
@@ -45,7 +46,9 @@ def check_workloads(run: RunObservations) -> CheckResult:
         for workload in run.traffic.workloads
         if workload.spec.may_differ
     ]
-    return CheckResult([*unfinished, *judged, *waived, *_data_outside_data_folders(results)], results)
+    replaced = ScenarioWithChangedFaults.from_scenario(run.scenario).replaced
+    misplaced = [*_data_outside_data_folders(results), *_data_outside_volumes(results, replaced)]
+    return CheckResult([*unfinished, *judged, *waived, *misplaced], results)
 
 
 def _with_store(result: WorkloadResult, store: StoreResult) -> WorkloadResult:
@@ -61,4 +64,21 @@ def _data_outside_data_folders(results: Sequence[WorkloadResult]) -> Iterator[Ch
             yield Claim("keeps its data in `data`", place.container).unchecked(
                 f"{place.container} keeps its data in {place.folder}, outside its `data` folders, so no "
                 "power failure or disk fault reaches them: correct `data`, or the server's settings"
+            )
+
+
+def _data_outside_volumes(
+    results: Sequence[WorkloadResult], replaced: Collection[str]
+) -> Iterator[CheckOutcome]:
+    """Yield an outcome for the servers that must outlast a new container, and whose data would not.
+
+    A seed can miss that loss, because it replaces none of them, or another member has a copy.
+    """
+    for result in results:
+        if result.store is None:
+            continue
+        places = tuple(place for place in result.store.places if place.container in replaced)
+        for sentence in replace(result.store, places=places).describe_unkept_data():
+            yield Claim("keeps its data in a volume", result.store.name).unchecked(
+                f"{sentence}: mount a named volume there, or add `replace` to the `without` of `chaos`"
             )

@@ -70,6 +70,12 @@ def generate_scenario_for_seed(scenario: Scenario, seed: int) -> Scenario:
         undrawn=tuple(undrawn_disk_faults(scenario)),
         targets=frozenset(name for chaos in scenario.chaos for name in chaos.nodes or chaos.containers),
         coordinators=frozenset(name for chaos in scenario.chaos for name in chaos.coordinators),
+        replaced=frozenset(
+            name
+            for chaos in scenario.chaos
+            if chaos.uses_common_recipe and "replace" not in chaos.without
+            for name in chaos.replaced or ()
+        ),
     )
     if recipes:
         lasts = Seconds(max(planned_duration_of(variant), *(recipe.end_s for recipe in recipes)))

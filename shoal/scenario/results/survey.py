@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
+from shoal.node.model.gaps import Gap
+
 
 class FoundStore(msgspec.Struct, frozen=True, kw_only=True):
     """One cluster, or one single server. All names are those of containers."""
@@ -15,6 +17,8 @@ class FoundStore(msgspec.Struct, frozen=True, kw_only=True):
     """The servers that take all requests of a sharded MongoDB."""
     coordinators: tuple[str, ...] = ()
     """The containers without data that take part in a failover, with the routers and proxies."""
+    has_unkept_data: bool = False
+    """Whether a member keeps data that a new container would not have."""
     proxies: dict[str, int] = {}
     """The port of each proxy that leads to the primary."""
     data: dict[str, tuple[str, ...]] = {}
@@ -35,3 +39,5 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
     """The Compose services of the stores that have no restart policy."""
     untested: tuple[str, ...] = ()
     """Sentences on the servers and proxies that no ready client can use."""
+    gaps: tuple[Gap, ...] = ()
+    """What a search of the stores would leave out, so that it cannot pass."""

@@ -51,6 +51,8 @@ class ScenarioWithChangedFaults(Scenario, frozen=True, kw_only=True):
     targets: frozenset[str] = frozenset()
     """The nodes and containers that `chaos` names."""
     coordinators: frozenset[str] = frozenset()
+    replaced: frozenset[str] = frozenset()
+    """The containers that `chaos` may replace, so that their data must outlast them."""
     choices: tuple[str, ...] = ()
     """Sentences on what else the seed has chosen, for the summary."""
     undrawn: tuple[str, ...] = ()

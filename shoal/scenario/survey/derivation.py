@@ -48,6 +48,8 @@ def derive_scenario(survey: Survey, compose: str, *, has_data_folders: bool = Tr
         without=("crash-point",) if has_data_folders and any(store.data for store in stores) else (),
         begins=Seconds(CALM_S if needs_calm else 0.0),
     )
+    if any(store.has_unkept_data for store in stores):  # by default, only those with a volume are replaced
+        chaos = replace(chaos, replaced=chaos.containers)
     if (failover_s := math.ceil(max(store.failover_s for store in stores))) >= SLOW_FAILOVER_S:
         rest = Seconds(failover_s / 2), Seconds(failover_s)
         chaos = replace(chaos, every=rest, until=Seconds(chaos.begins + RESTS_IN_SEED * failover_s))

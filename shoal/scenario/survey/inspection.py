@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from shoal.machine import timeouts
 from shoal.node.edge.keeper.sync_barrier import KEPT
+from shoal.node.model.gaps import Gap
 from shoal.scenario.docker.client import DockerClient, ok
 from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.ready.preparation import prepare_store
@@ -49,6 +50,11 @@ async def survey_deployment(testbed: Testbed, docker: DockerClient, say: Callabl
     placed = {name for store in stores for name in (*store.members, *store.coordinators)}
     others = tuple(name for name in finder.names if name not in placed)
     untested = [*inspector.untested, *(_why_untested(name, finder) for name in others)]
+    unreached = [
+        Gap("dropped", _why_untested(name, finder), "play the saved scenario to judge only the other stores")
+        for name in others
+        if name not in finder.servers and finder.expected.get(name)
+    ]
     never_restarted = {
         docker.containers[name].service for name in sorted(placed) if await _is_never_restarted(name, docker)
     }
@@ -57,6 +63,7 @@ async def survey_deployment(testbed: Testbed, docker: DockerClient, say: Callabl
         others=others,
         never_restarted=tuple(sorted(never_restarted)),
         untested=tuple(dict.fromkeys(filter(None, untested))),
+        gaps=(*inspector.gaps, *unreached),
     )
 
 
@@ -84,6 +91,7 @@ class _StoreInspector:
     def __init__(self, finder: ServerFinder, testbed: Testbed, docker: DockerClient) -> None:
         self._finder, self._testbed, self._docker = finder, testbed, docker
         self.untested: list[str] = []
+        self.gaps: list[Gap] = []
 
     async def inspect(self, found: FoundStore) -> FoundStore:
         """Write to a store, and add what its members have shown."""
@@ -106,7 +114,15 @@ class _StoreInspector:
                 unknown.append(name)
         if unknown:
             self.untested.append(f"power failures of {join_names(unknown)}, because no data folder was found")
-        return replace(found, data=data, failover_s=max(found.failover_s, _failover_s(store)))
+            what = f"no power failure of {join_names(unknown)} was tested"
+            self.gaps.append(Gap("dropped", what, "add its `data` to the saved scenario, and play that"))
+        storages = {place.storage for member in store.members.values() for place in member.places}
+        return replace(
+            found,
+            data=data,
+            has_unkept_data=bool(storages - {"volume"}),
+            failover_s=max(found.failover_s, _failover_s(store)),
+        )
 
     async def with_silent_servers(self, store: FoundStore) -> FoundStore:
         """Add the servers that have not come up. A search of the others would not test the cluster."""

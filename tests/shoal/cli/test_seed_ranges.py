@@ -56,7 +56,7 @@ def test_only_a_bare_number_can_be_a_count() -> None:
     ("text", "message"),
     [
         *(
-            (text, "is no seed or range: write 7, 0-99")
+            (text, "is no seed or range: write 20, 0-99")
             for text in ("", "x", "-1", "1-", "1,", "1-2-3", "1.5")
         ),
         ("9" * 5000, "is no seed or range"),
@@ -113,7 +113,7 @@ def test_a_grade_always_includes_the_students_seed(tmp_path: Path, monkeypatch: 
     place = StudentLabFolder(tmp_path, find("10"), "ada", "")
     place.write_starter_files("python")
     monkeypatch.chdir(tmp_path)
-    for text, more in (("2", (place.student_seed + 1,)), ("4-5", (4, 5))):
+    for text, more in (("2", (0, 1)), ("4-5", (4, 5))):
         (job,) = arguments_of("shoal.course.grading.grade", f"lab check --seeds {text}")
         assert job.seeds == (place.student_seed, *more)
     assert "at most 1,000 seeds" in run("lab check --seeds 1001").output
