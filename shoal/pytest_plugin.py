@@ -232,7 +232,6 @@ def swarm(request: pytest.FixtureRequest, swarm_seed: int) -> Iterator[Swarm]:
         request.node.stash[SWARM] = swarm
         yield swarm
         del request.node.stash[SWARM]
-        opened.enter_context(suppress(UserWarning))  # with -W error; the test's verdict covers idle faults
         if not request.node.stash.get(HAS_PASSED, False):  # teardown would raise the verdict again
             opened.enter_context(suppress(AssertionError, shoal.Undecided))
 

@@ -66,7 +66,7 @@ def linearizable(
     model: Model,
     *,
     steps_max: int = STEPS_MAX,
-    must_read: bool = False,
+    must_read: bool = True,
     every_key: bool = False,
     earliest: bool = False,
 ) -> Verdict:
@@ -75,8 +75,8 @@ def linearizable(
     Failed operations are ignored. An unanswered operation may take effect at any time after it began, or
     never. Raises ValueError if the model does not support an operation.
 
-    The verdict is undecided if nothing was answered, or if clients tried to read but no successful read could
-    have observed a write. With ``must_read``, a history without any attempt to read is undecided too.
+    The verdict is undecided if nothing was answered, or if no successful read could have observed a write.
+    With ``must_read=False``, a history without any attempt to read can pass.
 
     ``steps_max`` limits the search for each key. Once a key has failed, keys that need a much longer search
     are reported as undecided, although they may contain earlier violations. Set ``every_key`` to finish

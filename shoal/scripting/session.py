@@ -22,8 +22,8 @@ from shoal.engines.python_warning import ScriptWarner
 from shoal.judge.verdict import Undecided, Verdict
 from shoal.machine import timeouts
 from shoal.node.errors import NodeError
+from shoal.node.model.gaps import Gap
 from shoal.node.runtime import catalogue
-from shoal.scenario.checks.evidence import Check
 from shoal.scenario.compose.replicas import expand_replicas_in_step, replicas_of
 from shoal.scenario.docker.client import error_message, ok
 from shoal.scenario.docker.commands import NO_RESULT
@@ -167,12 +167,10 @@ class ScriptSession:
         gaps = (LogLine(self.testbed.now(), "", str(gap)) for gap in printed.gaps)
         return sorted([*log_lines(printed.lines), *self.actions, *gaps], key=lambda line: line.at)
 
-    def verdict(self, leave_out: Check | None = None) -> Verdict:
+    def verdict(self) -> Verdict:
         """Return the verdict of the run so far."""
         self.wait_for(self.run.wait_for_recovery(), ignores_crashes=True)
-        return self.wait_for(
-            self.run.check_and_build_result(leave_out=leave_out), ignores_crashes=True
-        ).verdict
+        return self.wait_for(self.run.check_and_build_result(), ignores_crashes=True).verdict
 
     def read_lateness(self) -> tuple[str, ...]:
         """Return a note if Shoal has so far delivered delayed packets noticeably late."""
@@ -339,7 +337,7 @@ def raise_first_validation_error(call: str, reasons: Iterable[str]) -> None:
 def _check_simulator_supports_step(session: ScriptSession, alone: model.Scenario) -> None:
     """Raise Refused if the simulator does not support the single step of the scenario ``alone``.
 
-    Warn if the simulator will run a stub program instead of the step's real image.
+    Record a gap if the simulator will run a stub program instead of the step's real image.
     """
     instead = "use shoal.live(), or pytest --shoal-live"
     if problem := next(simulator_problems(alone, instead), None):
@@ -354,11 +352,11 @@ def _check_simulator_supports_step(session: ScriptSession, alone: model.Scenario
             raise session.as_undecided_if_environment_at_fault(Refused(missing), facts)
         if need.feature in (EngineFeature.IMAGE, EngineFeature.VERSION):
             session.note(need.reason)
-            warn_without_raising(f"{need.reason}: for the real image instead of a stub, {instead}")
+            session.testbed.gaps().record(Gap("imitated", need.reason, f"leave out the tag, or {instead}"))
 
 
 def warn_without_raising(text: str) -> None:
-    """Warn of something that is no mistake of the script, such as a stub in place of a real program.
+    """Warn of something that is no mistake of the script, such as packets that came late.
 
     The warning never becomes an exception, even with `-W error`.
     """

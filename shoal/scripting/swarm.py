@@ -165,7 +165,7 @@ class Swarm(ComposeAndTrafficMixin):
 
         >>> import shoal
         >>> with shoal.simulated(nodes=2) as swarm:
-        ...     swarm.do("loss", rate=0.1, on=["node-1"], seconds=5)
+        ...     swarm.do("pause", node="node-2", seconds=1)
         ''
         """
         return self._session.do(action, options | ({} if seconds is None else {"for": seconds}))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
 from functools import partial
@@ -24,9 +23,7 @@ from shoal.engines.choice import create_engine
 from shoal.engines.engine import EngineOptions
 from shoal.engines.python_warning import ScriptWarner
 from shoal.guest.choice import load_scenario_and_choose_engine, require_engine
-from shoal.judge.verdict import Verdict
 from shoal.masking.known import known_secrets
-from shoal.scenario.checks.idle_faults import check_faults_had_effect
 from shoal.scenario.files.load import load
 from shoal.scenario.files.sites import complete_sites, read_table_in
 from shoal.scenario.results.result import Result
@@ -76,8 +73,7 @@ def simulated(
     links, machine_site and etcd_site. With sites, ``nodes`` follows from them.
 
     Leaving the block raises AssertionError if the swarm's verdict is "failed", and Undecided if it is
-    "undecided". A fault that had no effect gives only a UserWarning. For a failed workload, see
-    ``Workload.finish``.
+    "undecided". For a failed workload, see ``Workload.finish``.
 
     >>> with simulated(nodes=3, seed=7) as swarm:
     ...     swarm.create_network("app")
@@ -145,9 +141,7 @@ def live(
         with _masking_secrets_in_errors(), asyncio.Runner() as runner:
             testbed = runner.run(enter())
             try:
-                yield from _yield_swarm_then_check_verdict(
-                    ScriptSession(scenario, testbed, seed, runner), testbed.crash_logs.unchecked
-                )
+                yield from _yield_swarm_then_check_verdict(ScriptSession(scenario, testbed, seed, runner))
             finally:
                 runner.run(testbed.__aexit__(None, None, None))
     finally:
@@ -198,14 +192,8 @@ def _initial_scenario(
         raise ValueError(f"{error.key[0]}: {error}") from None
 
 
-def _yield_swarm_then_check_verdict(
-    session: ScriptSession, tolerated: Verdict | None = None
-) -> Iterator[Swarm]:
-    """Yield the Swarm for a script's `with` block. Afterwards, raise unless the run's verdict passes.
-
-    So that older scripts still run, two causes of an undecided verdict give only a warning: a fault that had
-    no effect, and the reasons in ``tolerated``.
-    """
+def _yield_swarm_then_check_verdict(session: ScriptSession) -> Iterator[Swarm]:
+    """Yield the Swarm for a script's `with` block. Afterwards, raise unless the run's verdict passes."""
     successful_exit = None
     try:
         session.testbed.start_scenario_clock()
@@ -223,26 +211,15 @@ def _yield_swarm_then_check_verdict(
                 raise
             successful_exit = error
         dropped = defer_readable_failures(session)
-        whole = swarm.finish()
-        needed = session.verdict(leave_out=check_faults_had_effect) if whole.undecided else whole
+        verdict = swarm.finish()
     finally:
         session.runner.run(session.run.tasks.close())
-    reasons = tolerated.undecided if tolerated is not None else ()
-    idle = [f"the fault {text}" for text in whole.undecided if text not in needed.undecided]
     for note in session.run.lateness.notes:
         warn_without_raising(note)
-    for text in reasons:
-        warnings.warn(text, stacklevel=1)
-    if swarm.is_simulated:  # the script has seen these commands fail, and has not objected
-        for gap in map(str, session.testbed.gaps()):
-            warn_without_raising(gap)
-            reasons += (gap,)
-    if needed.findings:
+    if verdict.findings:
         for workload in dropped:
             UNREAD.pop(workload, None)  # the error below reports it, and the script may catch that error
-    Verdict(needed.findings, tuple(reason for reason in needed.undecided if reason not in reasons)).require()
-    if idle:
-        warnings.warn(idle[0], stacklevel=1)
+    verdict.require()
     if successful_exit is not None:
         raise successful_exit
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Callable, Generator, Iterable, Mapping
 from concurrent.futures import Executor
 from functools import partial
 from pathlib import Path
@@ -20,6 +20,7 @@ from shoal.scenario.schema.programs import all_programs
 from shoal.scenario.worlds.testbed import Unsupported
 from shoal.search.detours import play_past_accepted_failures
 from shoal.simulator.play import play_showing_progress
+from shoal.simulator.project_files import digests_of_folder, find_outdated_file
 
 
 def explore(
@@ -36,17 +37,21 @@ def explore(
     """
     text = scenario_to_yaml(scenario)
     if machines:
-        folders = [program.files for _, program in all_programs(scenario) if program.files]
-        yield from play_seeds_on_dask(machines, partial(_play_seed_on_dask_worker, text, folders), seeds)
+        folders = dict.fromkeys(program.files for _, program in all_programs(scenario) if program.files)
+        digests = {folder: digests_of_folder(folder) for folder in folders}
+        yield from play_seeds_on_dask(machines, partial(_play_seed_on_dask_worker, text, digests), seeds)
     else:
         yield from play_seeds(partial(_play_seed, text, board), seeds, processes, on_wait)
 
 
-def _play_seed_on_dask_worker(text: str, folders: Iterable[str], seed: int) -> Result:
-    """Play one seed on a Dask worker. Raises Unsupported if its machine lacks a folder of the project."""
-    for folder in folders:
+def _play_seed_on_dask_worker(text: str, digests: Mapping[str, Mapping[str, str]], seed: int) -> Result:
+    """Play one seed on a Dask worker. Raises Unsupported unless its machine has the user's own project."""
+    worker = f"the worker on {os.uname().nodename}"
+    for folder, wanted in digests.items():
         if not Path(folder).is_dir():
-            raise Unsupported(f"the worker on {os.uname().nodename} has no folder {folder}: copy yours there")
+            raise Unsupported(f"{worker} has no folder {folder}: copy yours there")
+        if file := find_outdated_file(folder, wanted):
+            raise Unsupported(f"{worker} has another version of {file}: copy your folder there")
     return _play_seed(text, None, seed)
 
 

@@ -29,9 +29,9 @@ REMOVED = [name for name in PROGRAMS.split() if find(name, {}) is None]
 def swarm():
     with ExitStack() as opened:
         swarm = opened.enter_context(shoal.simulated(nodes=1))
-        swarm.run("box").execute(REMOVED[0])  # so that the warning comes with any selection of tests
+        swarm.run("box").execute(REMOVED[0])  # so that the error comes with any selection of tests
         yield swarm
-        with pytest.warns(UserWarning, match="the simulator has no stub of"):
+        with pytest.raises(shoal.Undecided, match="the simulator has no stub of"):
             opened.close()
 
 

@@ -162,7 +162,7 @@ def test_too_many_unexplained_findings_are_undecided(monkeypatch):
 
 def power_failure(at):
     step = KillStep(at=at, container="db", power=True)
-    return SimpleNamespace(step=step, began=at, ended=at, losses=None, why="")
+    return SimpleNamespace(step=step, began=at, ended=at, losses={}, why="")
 
 
 def test_loss_in_a_power_failure_excuses_any_part_but_no_later_loss():

@@ -108,8 +108,7 @@ def test_a_script_gets_no_log_that_was_cut(monkeypatch):
 
 
 def test_the_own_program_of_a_script_must_start(tmp_path):
-    with (  # noqa: PT012, PT031
-        pytest.warns(UserWarning, match="the simulator has no stub of nope"),
+    with (  # noqa: PT012
         pytest.raises(shoal.Undecided, match="never started"),
         shoal.simulated(nodes=1) as swarm,
     ):

@@ -4,7 +4,6 @@ import json
 import os
 import shutil
 import sys
-from functools import partial
 from pathlib import Path
 
 import pytest
@@ -16,7 +15,6 @@ from shoal.cluster.testbed.crash_logs import NodeCrashLogScanner
 from shoal.judge import Verdict
 from shoal.node.config import NodeConfig
 from shoal.scenario.files.load import parse
-from shoal.scripting import worlds
 from shoal.simulator.play import play
 from tests.support.choice import one_in
 from tests.verdicts.ways import Way, check, run_pytest
@@ -71,18 +69,13 @@ def test_a_cluster_on_other_machines_is_not_checked_for_crashes(tmp_path):
     assert "far were not checked for crashes" in reason
 
 
-def test_a_script_on_other_machines_ends_with_a_warning_and_no_pass(monkeypatch):
+def test_a_script_is_undecided_if_the_logs_of_its_hosts_cannot_be_read(monkeypatch):
     unchecked = Verdict(undecided=("not read",))
-    monkeypatch.setattr(
-        worlds,
-        "_yield_swarm_then_check_verdict",
-        partial(worlds._yield_swarm_then_check_verdict, tolerated=unchecked),
-    )
     monkeypatch.setattr(
         "shoal.simulator.testbed.SimulatedTestbed.collect_new_node_crashes", lambda _: unchecked
     )
-    with pytest.warns(UserWarning, match="not read"), shoal.simulated(nodes=1) as swarm:
-        assert swarm.verdict().word == "undecided"
+    with pytest.raises(shoal.Undecided, match="not read"), shoal.simulated(nodes=1):
+        pass
 
 
 @pytest.mark.long
@@ -126,12 +119,6 @@ def test_pytest_has_the_verdict_of_a_scenario(name, tmp_path, monkeypatch):
     (tmp_path / "files").mkdir()
     monkeypatch.chdir(tmp_path / "files")
     check(TESTS[name], pytest=run_pytest(tmp_path, f"def test_it(swarm): {TESTS[name].text}"))
-
-
-def test_a_script_with_an_idle_fault_ends_with_a_warning_and_no_pass():
-    with pytest.warns(UserWarning, match="touched nothing"), shoal.simulated(nodes=1) as swarm:  # noqa: PT031
-        swarm.do("name-server-silent", seconds=1)
-        assert swarm.verdict().word == "undecided"
 
 
 @pytest.mark.parametrize(

@@ -38,8 +38,10 @@ BYTES_MAX = 512 << 20
 PAGE = b'<head><meta charset="utf-8"/><meta http-equiv="Content-Security-Policy"'
 LEFT_OUT = (
     *(".git", "__pycache__", ".pytest_cache", ".mypy_cache", ".ruff_cache"),
-    *("*.smaller.yaml", "*.shoal.yaml", "*.shoal-*.yaml", "shoal-try-files"),
+    *("*.smaller.yaml", "shoal-try-files"),
 )
+SURVEYS = ("*.shoal.yaml", "*.shoal-*.yaml")
+"""The names of the scenarios that a survey saves. A file of the user's program can have such a name, too."""
 SIGNS = {".html": PAGE, ".xml": f"({WORLD}, seed ".encode(), ".pcapng": b"shoal capture"}
 """By file suffix, the bytes near the start of a file that identify a report or capture by Shoal."""
 KEPT = ("verdict.json", "verdict.txt", "events.log")
@@ -114,6 +116,8 @@ def is_generated_output(left_out: Collection[Path], path: Path) -> bool:
         children = [*path.iterdir()]
         is_kept = {*KEPT} <= {child.name for child in children}
         return is_kept or (bool(children) and all(is_generated_output(left_out, child) for child in children))
+    if any(map(path.match, SURVEYS)) and path.is_file():
+        return b"\ncompose: " in b"\n" + path.read_bytes()
     if path.suffix not in SIGNS or not path.is_file():
         return False
     with path.open("rb") as file:

@@ -69,4 +69,4 @@ def judge_lock(history: Operations, terms: JudgeOptions) -> ModelVerdict:
 def _judge_linearizability(history: Operations, model: Model, terms: JudgeOptions) -> ModelVerdict:
     steps_max = terms.steps_max or STEPS_MAX
     # An unplanned fault excuses the findings after it, so the earliest one must be found.
-    return ModelVerdict(linearizable(history, model, steps_max=steps_max, must_read=True, earliest=True))
+    return ModelVerdict(linearizable(history, model, steps_max=steps_max, earliest=True))

@@ -199,6 +199,11 @@ class ComebackCheck:
                 return Pending(text)
         if excuse is not None:
             return self._excused(excuse, text)
+        if program.name in facts.changed_role:
+            return self._claim.unchecked(
+                f"{program.name} has changed its role, and {text}. If that check asks for the old role, "
+                f"let it accept each role, or write `may_stay_down: [{program.name_in_keys}]`"
+            )
         return self._violated(with_last_error(facts, text, [program.name]), facts.now, "unhealthy")
 
     def _judge_restart(self) -> CheckOutcome | Pending:

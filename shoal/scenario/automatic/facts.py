@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
@@ -73,6 +73,8 @@ class Facts:
     expected_ends: Sequence[ExpectedEnd] = ()
     stalls: Sequence[tuple[float, float]] = ()
     """The periods in which a host stood still without a fault."""
+    changed_role: Collection[str] = ()
+    """The containers that a failover has given another role."""
 
     @cached_property
     def calls_of(self) -> Mapping[str, Sequence[Contact]]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
 from msgspec import structs
@@ -24,6 +24,7 @@ from shoal.scenario.faults.record import FAULTS_MAX, FaultHistory
 from shoal.scenario.observers.parties import FailureCauseClassifier
 from shoal.scenario.observers.watches import WatchRecorder
 from shoal.scenario.results.outcomes import SHOAL_IS_SOUND, CheckOutcome, verdict_of
+from shoal.scenario.results.result import WatchAnswer
 from shoal.scenario.schema import model
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.workload.clients import WorkloadRunner
@@ -186,6 +187,8 @@ class ProgramObserver:
             contacts=contacts_between_programs(output),
             expected_ends=[*disturbances.ends_expected_by(steps), *seen_ends],
             stalls=[(stall.began, stall.ended) for stall in self.parties.troubles if not stall.is_load],
+            changed_role=self.traffic.stores.members_with_changed_role()
+            | _changed_roles(self.watches.answers),
         )
         return self._with_disturbances(facts, steps)
 
@@ -225,6 +228,15 @@ class ProgramObserver:
         for step, done in steps:
             if isinstance(step, model.ExpectStep) and step.fetches:
                 yield Successes(step.source, step.fetches, [done.ended], is_regular=False)
+
+
+def _changed_roles(answers: Iterable[WatchAnswer]) -> set[str]:
+    """Return the containers whose last answer to a watch is another word than their first."""
+    words: dict[tuple[str, str], list[str]] = {}
+    for answer in answers:
+        if answer.ok and answer.said.isalpha():
+            words.setdefault((answer.watch, answer.container), []).append(answer.said)
+    return {container for (_, container), said in words.items() if said[0] != said[-1]}
 
 
 def _exit_count(facts: Facts) -> int:

@@ -20,7 +20,7 @@ from shoal.judge.by_model.table import judge
 from shoal.judge.by_model.terms import JudgeOptions, ModelVerdict
 from shoal.judge.jepsen import TRANSACTION
 from shoal.judge.printed import compile_pattern
-from shoal.scenario.checks.at_risk import with_write_counts_around_faults
+from shoal.scenario.checks.at_risk import with_spared_files, with_write_counts_around_faults
 from shoal.scenario.checks.evidence import CheckResult, RunObservations
 from shoal.scenario.models.base import WorkloadModel
 from shoal.scenario.models.table import MODELS
@@ -66,6 +66,7 @@ def check_output_rules(run: RunObservations) -> CheckResult:
             model = MODELS[rule.model]
             ends = [call.end for call in history if call.outcome is Outcome.OK and not is_read(model, call)]
             shown = _workload_result_from_history(describe_rule(rule), model, history, judged)
+            shown = with_spared_files(shown, run.spared)
             histories.append(
                 shown := run.parties.attribute_workload_blame(
                     with_write_counts_around_faults(shown, run.faults, ends), run.faults

@@ -77,7 +77,7 @@ class FaultEffectCounter:
         """Record that a fault was sent to a node."""
         if node not in self._docker.living:
             if self._is_fault_applied_by_node(fault.step, node):
-                fault.notes.append(f"{node} was down, and did not get it")
+                fault.notes.append(f"{node} was down when it began")
             return
         fault.shares.append(FaultOnNode(node, fault))
         self._unread.setdefault(node, []).append(fault.shares[-1])
@@ -85,24 +85,12 @@ class FaultEffectCounter:
             await self.read_counters(node)
 
     def record_node_down(self, node: str, *, is_kill: bool) -> None:
-        """Update the active faults of a node that is going down.
-
-        A fault is recorded as ended once all nodes that were applying it have gone down.
-        """
+        """Record that a node is going down, and loses its counters."""
         self._lateness.forget(node)
-        in_force = self._record.active_faults()
         for share in self._unread.pop(node, ()):
-            fault, share.is_lost = share.fault, True
-            if self._is_fault_applied_by_node(fault.step, node):
+            if self._is_fault_applied_by_node(share.fault.step, node):
                 share.is_exact &= self._testbed.world == "simulated" and is_kill
-                fault.notes.append(
-                    f"on {node} it ended at {self._testbed.now():.1f} s, when that host went down"
-                )
-                others = (
-                    other for other in fault.shares if self._is_fault_applied_by_node(fault.step, other.node)
-                )
-                if fault in in_force and all(other.is_lost for other in others):
-                    self._record.close(fault, "host")
+                share.fault.notes.append(f"{node} went down during it, at {self._testbed.now():.1f} s")
 
     def _is_fault_applied_by_node(self, step: model.AnyStep, node: str) -> bool:
         """Return whether ``node`` takes part in applying the fault of a step.

@@ -6,6 +6,7 @@ import asyncio
 import itertools
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from functools import partial
 from typing import cast
 
@@ -211,11 +212,22 @@ class LifecycleStepExecutor:
             case model.StartStep():
                 await self._testbed.start(node)
                 self._docker.living[node] = None
+                await self._inject_active_faults(node)
             case model.RestartStep():
                 self._docker.on_node_down(node)
                 await self._testbed.restart_node(node)
+                await self._inject_active_faults(node)
             case model.PauseStep():
                 await self._testbed.pause_node(node)
+
+    async def _inject_active_faults(self, node: str) -> None:
+        """Give a node that has started the rest of each fault, because it keeps them only in memory."""
+        for fault in self._record.active_faults():
+            for injection in [injection for name, injection in fault.injections if name == node]:
+                left_s = min(fault.expires - self._testbed.now(), injection.duration_s)
+                if fault.ended is None and left_s > ROUNDING_S:
+                    await self._testbed.inject_fault(node, replace(injection, duration_s=left_s))
+                    await self._counter.record_injection(fault, node)
 
     async def _apply_step_to_container(self, step: model.LifecycleStep) -> None:
         name = step.container

@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 
+from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.kinds import Plane
 from shoal.node.chaos.table import FaultCount
 from shoal.scenario.docker.commands import TrackedContainer
@@ -34,8 +35,6 @@ class FaultOnNode:
     fault: Fault
     count: FaultCount | None = None
     is_exact: bool = True
-    is_lost: bool = False
-    """Whether the node has gone down, and forgotten the fault."""
 
 
 @dataclass(slots=True, eq=False)
@@ -57,6 +56,8 @@ class Fault:
     """Whether the fault is a kill that still waits for its crash point."""
     is_over: asyncio.Event = field(default_factory=asyncio.Event)
     planes: tuple[Plane, ...] = ()
+    injections: list[tuple[str, FaultInjectionRequest]] = field(default_factory=list)
+    """What each node must apply, also after a restart."""
     shares: list[FaultOnNode] = field(default_factory=list)
     touched: Callable[[], int] = lambda: 1
     """Returns the hit count of a fault that is not in the nodes' fault tables."""

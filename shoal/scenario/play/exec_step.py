@@ -26,6 +26,7 @@ from shoal.scenario.docker.commands import (
 from shoal.scenario.faults.record import FaultHistory
 from shoal.scenario.observers.expectations import RETRY_S
 from shoal.scenario.play.local_command import LocalCommands
+from shoal.scenario.play.whole_words import contains_whole
 from shoal.scenario.results.failed_tests import failed_tests
 from shoal.scenario.results.failure_ids import digest_of_report, error_codes, names_at
 from shoal.scenario.schema import model
@@ -140,7 +141,7 @@ def _check_exit_code_and_output(step: model.ExecStep, outcome: Outcome) -> None:
 
 def _wrong_output(step: model.ExecStep, text: str) -> StepFailed | None:
     """Return the failure of a step whose command has not printed what it expects."""
-    if step.prints not in text:
+    if not contains_whole(text, step.prints):
         last = last_line(output_tail(text))
         # The line that has the expected words says more than the last one.
         words = _NUMBER.sub("", step.prints).strip()

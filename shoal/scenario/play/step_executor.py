@@ -174,6 +174,7 @@ class StepExecutor:
         fault.step, fault.as_written = aimed, step
         warnings = [note] if (note := describe_outsiders(node_groups_of(aimed), topology)) else []
         for node, injection in fault_injection_requests(aimed, self._testbed.node_names(), homes):
+            fault.injections.append((node, injection))
             fault.planes = tuple(dict.fromkeys((*fault.planes, *injection.scope.planes)))
             if warning := await self._testbed.inject_fault(node, injection):
                 fault.warnings.append(warning)

@@ -97,7 +97,7 @@ class ScenarioContainer(ContainerOrServiceSpec, frozen=True, kw_only=True):
     restart: str = "no"
     """The restart policy (`--restart`)."""
     data: Folders = ()
-    """The data folders. For real programs, disk faults and power failures affect only these."""
+    """The data folders. Real programs get disk faults and crash points there."""
 
     @property
     def joined_networks(self) -> tuple[str, ...]:

@@ -21,7 +21,7 @@ class ExecStep(Step, tag="exec", frozen=True, kw_only=True):
     code: int = 0
     """The expected exit code."""
     prints: str = ""
-    """The output must contain this text, so `0` also matches `10`."""
+    """The output must contain this text as whole words and numbers, so `0` does not match `10`."""
     prints_exactly: str | None = None
     """The output must equal this text, except for trailing newlines."""
     within: Seconds = seconds(0.0)

@@ -60,6 +60,11 @@ class StoreObserver:
         """Return whether one of these containers was a primary at the last look."""
         return any(tracker.has_primary_among(containers) for tracker in self._trackers)
 
+    def members_with_changed_role(self) -> set[str]:
+        """Return the members that have lost or gained the role of primary."""
+        failovers = (failover for tracker in self._trackers for failover in tracker.record.failovers)
+        return {name for failover in failovers for name in (failover.old, failover.new)}
+
     async def wait_for_successors(self, away: Collection[str]) -> bool:
         """Wait until no primary is among the containers ``away``. Return whether that took time."""
         return any(await asyncio.gather(*(tracker.wait_for_successors(away) for tracker in self._trackers)))

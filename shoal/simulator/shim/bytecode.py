@@ -11,6 +11,7 @@ import json
 import marshal
 import os
 import posix
+import sys
 import warnings
 from importlib.machinery import SourceFileLoader
 from importlib.util import MAGIC_NUMBER, cache_from_source, source_hash
@@ -32,13 +33,13 @@ _pycs: dict[str, str] = {}
 def compile_main_module(source: str | bytes, name: str) -> CodeType:
     """Return the code object of a program's main file, using precompiled bytecode if that matches.
 
-    Annotations are not evaluated (PEP 563), because existing user programs rely on that.
+    Annotations may name what is defined later, as in Python 3.14. An older Python gets PEP 563 for that.
     """
     if MAIN in _pycs and isinstance(source, bytes):
         pyc, header = binascii.a2b_base64(_pycs[MAIN]), _pyc_header(source)
         if pyc.startswith(header):
             return marshal.loads(pyc[len(header) :])  # type: ignore[no-any-return]
-    return compile(source, name, "exec")  # inherits this module's future import
+    return compile(source, name, "exec", dont_inherit=sys.version_info >= (3, 14))
 
 
 def _pyc_header(source: bytes) -> bytes:

@@ -52,13 +52,14 @@ def main(control: int, folder: str, preloaded: list[str], *, has_jails: bool) ->
     import site
 
     site.main()
-    preloading.install(preloaded)
+    preloading.import_needed_modules()
     futures.install()
     unsent_output.install()
     import gc
 
     from .interpreter import run_user_program
 
+    preloading.install(preloaded)
     gc.collect()
     gc.freeze()  # so that forked programs share these pages copy-on-write
     syscalls.limit_malloc_to_one_arena()

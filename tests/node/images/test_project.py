@@ -197,7 +197,7 @@ timeline:
     assert "only honored" not in said
     assert "w-1 on node-2: down for" in said
     assert re.search(r"cut node-1 \| node-2 for 1s: touched \d+ packet", said)
-    assert re.search(r"touched at least \d+ packets; on node-2 it ended at", said)
+    assert re.search(r"touched at least \d+ packets; node-2 went down during it", said)
     assert "touched 1 container" in said
 
 

@@ -104,8 +104,8 @@ def test_a_missing_stub_fails_no_script():
         assert swarm.run("db").execute("seq", "3").code == 0
 
 
-def test_a_script_that_passes_without_a_stub_is_warned():
-    with pytest.warns(UserWarning, match="no stub of seq"), shoal.simulated(nodes=1) as swarm:
+def test_a_script_that_passes_without_a_stub_is_undecided():
+    with pytest.raises(shoal.Undecided, match="no stub of seq"), shoal.simulated(nodes=1) as swarm:
         assert swarm.run("db").execute("seq", "3").code != 0
 
 
@@ -116,8 +116,8 @@ def test_a_test_that_passes_without_a_stub_is_undecided(tmp_path):
 
 
 def test_a_script_learns_that_it_has_no_real_image():
-    with shoal.simulated(nodes=1) as swarm:
-        with pytest.warns(UserWarning, match='only a built-in nginx, not "nginx:1.27"'):
-            swarm.run("web", image="nginx:1.27")
-        with pytest.raises(shoal.Undecided, match="--shoal-live"):
-            swarm.run("db", image="postgres")
+    stand_in = 'only a built-in nginx, not "nginx:1.27"'
+    with pytest.raises(shoal.Undecided, match=stand_in), shoal.simulated(nodes=1) as swarm:
+        swarm.run("web", image="nginx:1.27")
+    with shoal.simulated(nodes=1) as swarm, pytest.raises(shoal.Undecided, match="--shoal-live"):
+        swarm.run("db", image="postgres")

@@ -209,8 +209,8 @@ def test_writes_that_nobody_has_read_are_no_pass(model, write):
 
 def test_a_history_that_is_meant_to_have_only_writes_is_linearizable_unless_reads_are_required():
     writes = [asked("a add n1 1 2", 7)]
-    assert linearizable(writes, Set()).word == "passed"
-    assert linearizable(writes, Set(), must_read=True).word == "undecided"
+    assert linearizable(writes, Set(), must_read=False).word == "passed"
+    assert linearizable(writes, Set()).word == "undecided"
 
 
 class Saturating(Counter):

@@ -145,7 +145,7 @@ def test_a_step_that_is_not_done_as_written_fails(steps, sentence):
 
 
 def test_prints_means_contains_and_prints_exactly_means_equals():
-    step = "{at: 0s, do: exec, container: aa, command: [echo, '10'], prints: '0', prints_exactly: '10'}"
+    step = "{at: 0s, do: exec, container: aa, command: [echo, '1 0'], prints: '0', prints_exactly: '1 0'}"
     assert played(f"{TWO}timeline: [{step}]").verdict.word == "passed"
 
 

@@ -118,6 +118,20 @@ def test_only_a_lab_fails_a_hang_by_default():
     assert (as_script(text), as_lab(text)) == ("undecided", "failed")
 
 
+@pytest.mark.parametrize(
+    ("output", "wanted", "word"),
+    [
+        *((output, "0", "passed") for output in ("0", "lost: 0.", "0ms", "node-0")),
+        *((output, "0", "failed") for output in ("10", "0.5", "1.0", "01")),
+        ("x -1", "1", "failed"),
+        ("unhealthy", "healthy", "failed"),
+        ("Python 3.15.0", "3.15", "passed"),
+    ],
+)
+def test_prints_matches_whole_words_and_numbers(output, wanted, word):
+    assert play(parse(timeline(command(f"echo {output}", prints=wanted)))).result.verdict.word == word
+
+
 def test_a_timeout_is_not_zero():
     with pytest.raises(ScenarioError, match="more than 0s"):
         parse(timeline(command("true", timeout="0s")))

@@ -18,6 +18,7 @@ from shoal.scenario.files.load import parse
 from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.results.result import Result
 from shoal.simulator.play import play
+from tests.support.idle_faults import allowing_idle_faults
 
 SWARM = """
 title: t
@@ -87,14 +88,25 @@ def test_a_low_probability_does_not_make_a_fault_idle() -> None:
     assert "touched 0 of 20 packets" in str(result.faults[0])
 
 
-def test_a_count_outlives_its_node() -> None:
-    delay = "{at: 1s, do: delay, delay: 1ms, on: [node-1], planes: [data], for: 5s}"
-    killed = played(delay, "{at: 2100ms, do: kill, node: node-1, for: 1s}")
-    assert "touched 12 packets; on node-1 it ended at 2.1 s, when that host went down" in str(
-        killed.faults[0]
+@pytest.mark.parametrize("step", ["do: kill, node: node-1, for: 1s", "do: restart, node: node-1"])
+def test_a_fault_outlasts_the_restart_of_its_host(step: str) -> None:
+    result = played(
+        "{at: 1s, do: loss, rate: 1, on: [node-1], planes: [data], for: 30s}",
+        f"{{at: 2s, {step}}}",
+        "{at: 20s, do: expect, from: probe, to: web, reachable: false}",
+        "{at: 32s, do: expect, from: probe, to: web, reachable: true, within: 10s}",
+        base=SWARM,
     )
+    assert result.passed, result.verdict
+    assert (result.faults[0].ended, result.faults[0].ended_by) == (31, "time")
+
+
+def test_a_count_outlives_its_node() -> None:
+    delay = "{at: 1s, do: delay, delay: 1ms, on: [node-1], planes: [data], for: 2s}"
+    killed = played(delay, "{at: 2100ms, do: kill, node: node-1, for: 1s}")
+    assert "touched 12 packets; node-1 went down during it, at 2.1 s" in str(killed.faults[0])
     restarted = played(delay, "{at: 2100ms, do: restart, node: node-1}")
-    assert "touched at least 12 packets" in str(restarted.faults[0])
+    assert "touched at least 18 packets" in str(restarted.faults[0])
 
 
 def test_a_fault_for_a_dead_node_is_idle() -> None:
@@ -156,7 +168,7 @@ def test_a_long_list_of_faults_is_cut_with_a_word() -> None:
 
 
 def test_a_script_can_ask_what_its_faults_have_touched() -> None:
-    with shoal.simulated() as swarm:
+    with allowing_idle_faults(), shoal.simulated() as swarm:
         swarm.create_network("app")
         swarm.run("web", on="node-1", network="app")
         probe = swarm.run("probe", on="node-2", network="app")
@@ -167,8 +179,11 @@ def test_a_script_can_ask_what_its_faults_have_touched() -> None:
         assert [fault.hits for fault in swarm.faults] == [0, 1]
 
 
-def test_a_script_is_warned_of_a_fault_that_touched_nothing() -> None:
-    with pytest.warns(UserWarning, match="no container asked for a name"), shoal.simulated(nodes=1) as swarm:
+def test_a_script_is_undecided_if_a_fault_touched_nothing() -> None:
+    with (
+        pytest.raises(shoal.Undecided, match="no container asked for a name"),
+        shoal.simulated(nodes=1) as swarm,
+    ):
         swarm.do("name-server-silent", seconds=1)
 
 
@@ -203,7 +218,8 @@ def test_faults_beyond_the_limit_leave_a_script_undecided(monkeypatch: pytest.Mo
             for _ in range(faults):
                 swarm.do("store-slow", delay="1ms", seconds=1)
 
-    script(2)
+    with allowing_idle_faults():
+        script(2)
     with pytest.raises(Undecided, match="the counts of the first 3 faults were dropped"):
         script(5)
 

@@ -67,13 +67,13 @@ def test_chaos_does_not_change_the_id_of_a_written_step():
     assert parse(scenario_to_yaml(scenario)) == scenario
 
 
-def test_a_start_ends_a_kill_and_a_dead_host_ends_its_fault():
+def test_a_start_ends_a_kill_and_a_fault_outlasts_it():
     _, result = played(
-        "{at: 1s, do: delay, on: [node-1], delay: 5ms, for: 90s}",
+        "{at: 1s, do: delay, on: [node-1], delay: 5ms, for: 9s}",
         "{at: 2s, do: kill, node: node-1}",
         "{at: 4s, do: start, node: node-1}",
     )
-    assert [(fault.ended_by, int(fault.ended)) for fault in result.faults] == [("host", 2), ("step", 4)]
+    assert [(fault.ended_by, int(fault.ended)) for fault in result.faults] == [("time", 10), ("step", 4)]
 
 
 def test_a_kill_that_was_undone_does_not_undo_a_later_one():

@@ -79,7 +79,7 @@ def test_requests_that_fail_say_why_and_may_be_meant_to() -> None:
 
 def test_commands_are_judged_by_code_and_output() -> None:
     step = "  - {at: 1s, do: exec, container: probe, command: [echo, hello]%s}\n"
-    assert played(step % ", prints: hell").passed
+    assert played(step % ", prints: hello").passed
     assert "did not print" in played(step % ", prints: heaven").failures[0].text
     assert "exit code 0, not 1" in played(step % ", code: 1").failures[0].text
 

@@ -17,6 +17,7 @@ from shoal.scenario.files.write import scenario_to_yaml
 from shoal.scenario.schema.topology import topology_of
 from shoal.simulator.play import play
 from tests.support.choice import sampled
+from tests.support.idle_faults import allowing_idle_faults
 
 TWO = "title: t\nsites: {eu: 2, us: 1}\n"
 FAR = [{"round_trip": "300ms"}]
@@ -158,9 +159,8 @@ def test_a_script_names_a_mistake():
         ({"groups": [["node-1", "node-2", "node-3"], ["us"]], "planes": ["data", "cable"]}, []),
     ],
 )
-@pytest.mark.filterwarnings("ignore:the fault")
 def test_hosts_that_are_cut_from_the_site_of_etcd_go_down(fault, down):
-    with shoal.simulated(sites={"eu": 3, "us": 1, "asia": 1}, links=FAR) as swarm:
+    with allowing_idle_faults(), shoal.simulated(sites={"eu": 3, "us": 1, "asia": 1}, links=FAR) as swarm:
         swarm.do("partition", seconds=10, **fault)
         swarm.sleep(8)
         assert down_hosts(swarm) == down
@@ -258,7 +258,7 @@ def test_a_lab_has_sites_and_cuts_them(tmp_path):
         conditions:
           - why: It is near.
             steps:
-              - {do: exec, container: near, command: [ping, -c, "1", far], prints: "time=8"}
+              - {do: exec, container: near, command: [sh, -c, "ping -c 1 far | grep time=8"]}
               - {do: partition, groups: [[eu], [us]], for: 5s}
               - {do: expect, from: near, to: far, reachable: false}
               - {do: pause, node: us, for: 1s}

@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-from types import SimpleNamespace
 from unittest.mock import patch
 
 import pytest
@@ -270,18 +269,6 @@ def test_writes_are_not_lost_while_the_container_that_confirmed_them_is_down(mod
     result = run(store, ", reads: 0, clients: 1", cut_off)
     assert (result.verdict.word, result.lost) == (verdict, None if verdict == "undecided" else 7)
     assert ("bb is down, and may still have" in result.sentence) == (verdict == "undecided")
-
-
-@pytest.mark.parametrize("has_data", [True, False])
-def test_a_pass_says_if_a_power_failure_met_no_data_folder(has_data):
-    store = Store("set")
-
-    def lose_power():
-        store.faults[0] = SimpleNamespace(began=store.start + 3, losses=["db"] if has_data else [])
-
-    result = run(store, meanwhile=lose_power)
-    assert result.verdict
-    assert ("no unsynced data were at risk" in result.sentence) != has_data
 
 
 @pytest.mark.parametrize(("doubled", "verdict"), [(3, "failed"), (None, "undecided")])

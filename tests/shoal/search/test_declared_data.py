@@ -81,7 +81,8 @@ def test_first_lines_name_the_faults_that_cannot_happen(tmp_path, other, targets
     chaos = [{"containers": targets, "until": "4s"}]
     file = scenario_file(tmp_path, containers={"db": server(), "other": other}, chaos=chaos)
     counts, second_line, *_ = shoal("sim", file, "--seeds", 1).stdout.splitlines()
-    assert counts.startswith("1 seeds passed")
+    # A power failure that was only a kill decides nothing. The other container is no target of one.
+    assert counts.startswith("0 seeds passed, 0 failed" if "other" in targets else "1 seeds passed")
     assert second_line.startswith("Not tried: ")
     assert reason in second_line
 

@@ -112,6 +112,7 @@ def test_a_pipe_gets_progress_and_an_interrupt_keeps_the_findings(monkeypatch, c
         search_for_failures(request.new_search(), interrupted(), lambda run: f"--seed {run.seed}", err=False)
     output = capsys.readouterr()
     assert "2 of 9 seeds in " in output.err
+    assert "7 were not played; the search was interrupted" in output.out
     assert (
         "Failure 1, with 1 seed (0): n1 has crashed\n  --seed 0\n  Its id for --accept: exit:n:" in output.out
     )

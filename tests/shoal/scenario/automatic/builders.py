@@ -22,7 +22,7 @@ class Command(NamedTuple):
     disturbance: Disturbance
 
 
-def facts(*parts, now=100, is_simulated=True, stalls=(), settle=20, **keys):
+def facts(*parts, now=100, is_simulated=True, stalls=(), changed_role=(), settle=20, **keys):
     """Return the facts with these programs, contacts, faults, commands and expectations."""
 
     def all_of(kind):
@@ -39,6 +39,7 @@ def facts(*parts, now=100, is_simulated=True, stalls=(), settle=20, **keys):
         commands=[part.disturbance for part in all_of(Command)],
         expected_ends=all_of(ExpectedEnd),
         stalls=stalls,
+        changed_role=changed_role,
     )
 
 

@@ -139,6 +139,7 @@ COMEBACKS = {
         "it never starts": exited(web(end(0.5), failed_start="code 1")),
         "a job's code may be its result": exited(job(end())),
         "it may need its stopped client": exited(web(end()), CALLS_WEB, stop("probe")),
+        "its health check may ask for its old role": unhealthy(changed_role={"web"}),
         "its health may need its stopped client": unhealthy(CALLS_WEB, stop("probe")),
         "it panics without its peer": exited(web(panic()), Contact("db", "web", 0), *LOSES_DB),
         "either the kill or the stop has broken it": exited(web(stopped(), end(56, since=55)), *LOSES_DB),

@@ -56,6 +56,7 @@ def observer(marks="", spec=FETCH, steps=(), faults=(), troubles=(), **script):
     traffic = SimpleNamespace(
         samples=samples(marks),
         workloads=[],
+        stores=SimpleNamespace(members_with_changed_role=set),
         unfinished_workloads=lambda: traffic.workloads,
         stop_requests=lambda: {0: spec},
         stop_and_do_final_reads=returns(),

@@ -9,6 +9,7 @@ import pytest
 import shoal
 from shoal.simulator import testbed
 from shoal.simulator.kernel.disk import DiskFault
+from tests.support.idle_faults import allowing_idle_faults
 
 WRITER = """
 import os, sqlite3, time
@@ -36,7 +37,7 @@ TICKS = "import time\nwhile True: time.sleep(1); print(int(time.time()) // 3600 
 
 @pytest.fixture
 def host() -> Iterator[shoal.Swarm]:
-    with shoal.simulated(nodes=1) as swarm:
+    with allowing_idle_faults(), shoal.simulated(nodes=1) as swarm:
         yield swarm
 
 

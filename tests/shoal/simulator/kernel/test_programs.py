@@ -119,6 +119,17 @@ def test_a_file_of_the_program_shadows_a_preloaded_module(box: shoal.Container) 
     assert printed(box, "import html; print(html.WORD)") == "7"
 
 
+@pytest.mark.parametrize("module", ["urllib.request", "http.client", "http.server", "email.utils"])
+def test_a_forgotten_import_of_a_preloaded_module_fails(box: shoal.Container, module: str) -> None:
+    forgotten = box.execute("python", "-c", f"import {module.partition('.')[0]}; {module}")
+    assert "AttributeError" in forgotten.text
+    assert printed(box, f"import {module}; print({module}.__spec__.name)") == module
+
+
+def test_a_preloaded_module_brings_those_that_it_imports(box: shoal.Container) -> None:
+    assert printed(box, "import urllib.request; print(urllib.error.URLError.__name__)") == "URLError"
+
+
 def test_an_annotation_of_the_main_program_may_name_a_later_class(box: shoal.Container) -> None:
     assert printed(box, "def first(node: Node): ...\nclass Node: ...\nprint('ran')") == "ran"
 

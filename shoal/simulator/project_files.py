@@ -1,0 +1,46 @@
+"""Finds out whether a machine's copy of a program's folder differs from the user's."""
+
+from __future__ import annotations
+
+import hashlib
+import itertools
+import os
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+FILES_MAX = 10_000
+"""How many files of a folder are compared."""
+
+
+def digests_of_folder(folder: str) -> dict[str, str]:
+    """Return the digest of each file in a folder, by its relative path. Hidden files and caches have none."""
+    files = itertools.islice(_files_in(folder), FILES_MAX)
+    return {str(file.relative_to(folder)): _digest_of(file) for file in files}
+
+
+def find_outdated_file(folder: str, wanted: Mapping[str, str]) -> str:
+    """Return the path of a file in a folder that differs from the digests ``wanted``; "" if none does.
+
+    A file that only one side has counts if it is Python code. Others may be the reports of earlier runs.
+    """
+    found = digests_of_folder(folder)
+    for name in sorted(found.keys() | wanted.keys()):
+        is_on_both_sides = name in found and name in wanted
+        if found.get(name) != wanted.get(name) and (is_on_both_sides or name.endswith(".py")):
+            return os.path.join(folder, name)
+    return ""
+
+
+def _files_in(folder: str) -> Iterator[Path]:
+    for parent, folders, names in os.walk(folder):
+        folders[:] = sorted(name for name in folders if name[0] != "." and name != "__pycache__")
+        files = (Path(parent, name) for name in sorted(names) if name[0] != ".")
+        yield from (file for file in files if file.is_file())
+
+
+def _digest_of(file: Path) -> str:
+    try:
+        with file.open("rb") as content:
+            return hashlib.file_digest(content, "sha256").hexdigest()[:16]
+    except OSError:
+        return "unreadable"
