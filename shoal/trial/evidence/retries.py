@@ -120,8 +120,11 @@ def is_part_of_giving_up(retry: Retry, run: UserTestsResult, usual: UsualCalls) 
     if not first.kind:
         return False
     hits = [call for call in run.calls if call.fault and is_work(call)]
-    has_given_up = bool(hits) and find_retry(hits[0], run.tree, usual) is None
     is_declined = not set(declined_requests(run, usual)).isdisjoint(run.requests_around(second))
+    if hits:
+        has_given_up = find_retry(hits[0], run.tree, usual) is None
+    else:  # a server that is down leaves no call
+        has_given_up = is_declined and first.outcome == "ok"
     if first.request_digest != second.request_digest:
         return is_declined or has_given_up
     restores_value = first.repeat in ("same", "keyed") and any(
