@@ -4,6 +4,7 @@ Each row below shows an exception, below its base class, and its meaning:
 
     StoreError
     ├── StoreUnavailable            the store was not reached, and nothing was changed
+    │   └── StoreFull               the store has no room for a write, and nothing was changed
     ├── WriteOutcomeUnknown         a write got no response, so it may or may not have been applied
     ├── HistoryCompacted            the requested history is gone, so the caller must list the keys again
     │   └── StoreRevisionWentBack   the store is behind the requested revision, with the same consequence
@@ -21,6 +22,10 @@ class StoreError(Exception):
 
 class StoreUnavailable(StoreError):
     """The store could not be reached; nothing was changed."""
+
+
+class StoreFull(StoreUnavailable):
+    """The store has no room for a write; nothing was changed."""
 
 
 class WriteOutcomeUnknown(StoreError):

@@ -15,15 +15,16 @@ from typing import Any
 import grpc
 from aetcd import rpc
 
-from .errors import LeaseExpired, StoreError, StoreUnavailable
-from .etcd_connection import EtcdConnection, EtcdRefused
+from . import etcd_space
+from .errors import LeaseExpired, StoreError, StoreFull, StoreUnavailable, WriteOutcomeUnknown
+from .etcd_connection import EtcdConnection, EtcdOutOfSpace, EtcdRefused
+from .etcd_listing import list_prefix
 from .etcd_messages import (
     MATCHES_ALL,
     decode_compared_keys,
     decode_key_value,
     encode_key,
     encode_transaction,
-    prefix_range,
 )
 from .etcd_watch import QUIET_S, EtcdWatch
 from .store import CommitResult, KeyValue, PrefixSnapshot, Put, Transaction, WatchEventBatch
@@ -34,8 +35,8 @@ CALL_TIMEOUT_S = 2.0
 class EtcdStore:
     """A key-value Store (kvstore/store.py) that is backed by an etcd cluster.
 
-    The first call starts gRPC, after which the process must not fork. A read takes at most
-    ``call_timeout_s``. A write may take that long to connect, and that long again for the response.
+    The first call starts gRPC, after which the process must not fork. A read, or a page of a list, takes at
+    most ``call_timeout_s``. A write may take that long to connect, and that long again for the response.
     """
 
     def __init__(
@@ -62,6 +63,7 @@ class EtcdStore:
         """The connection before the last change of certificates: watches may still use it."""
         self._closed = False
         self._watches: dict[EtcdWatch, None] = {}
+        self._space = etcd_space.EtcdSpaceReclaimer(tuple(endpoints), self._connect_for_maintenance)
 
     async def get(self, key: str) -> KeyValue | None:
         etcd = self._current_connection()
@@ -69,12 +71,42 @@ class EtcdStore:
         return decode_key_value(answer.kvs[0]) if answer.kvs else None
 
     async def list(self, prefix: str) -> PrefixSnapshot:
-        etcd = self._current_connection()
-        first, end = prefix_range(prefix)
-        answer = await etcd.call_idempotent(etcd.kv.Range, rpc.RangeRequest(key=first, range_end=end))
-        return PrefixSnapshot(answer.header.revision, tuple(decode_key_value(item) for item in answer.kvs))
+        return await list_prefix(self._current_connection(), prefix)
 
     async def commit(self, transaction: Transaction) -> CommitResult:
+        """Apply the transaction. If etcd has reached its quota, make room and try once more."""
+        try:
+            return await self._commit_once(transaction)
+        except EtcdOutOfSpace:
+            if not await self._space.make_room(self._current_connection()):
+                raise
+        try:
+            result = await self._commit_once(transaction)
+        except EtcdOutOfSpace as full:
+            return await self._commit_without_room(transaction, full)
+        if not result.succeeded and transaction.operations:
+            raise WriteOutcomeUnknown(f"{self._name} was full")  # it may conflict with its own first attempt
+        return result
+
+    async def _commit_without_room(self, transaction: Transaction, full: EtcdOutOfSpace) -> CommitResult:
+        """Apply a transaction that only deletes. Refuse any other with StoreFull, if it has had no effect."""
+        written = {put.key for put in transaction.operations if isinstance(put, Put)}
+        try:
+            await self._space.note_still_full(self._current_connection())
+            current = {compare.key: await self.get(compare.key) for compare in transaction.compares}
+        except StoreError:
+            raise full from None
+        if not written:
+            return await etcd_space.delete_separately(self._current_connection(), transaction, current)
+        for compare in transaction.compares:
+            if compare.key in written and etcd_space.modified_at(current[compare.key]) == compare.modified:
+                raise StoreFull(f"{self._name} has reached its quota")
+        raise full
+
+    def _connect_for_maintenance(self, endpoint: str) -> EtcdConnection:
+        return EtcdConnection(endpoint, self._name, etcd_space.MAINTENANCE_TIMEOUT_S, self._credentials())
+
+    async def _commit_once(self, transaction: Transaction) -> CommitResult:
         etcd = self._current_connection()
         # A transaction without operations changes nothing, so its outcome is never unknown.
         call = etcd.call_mutating if transaction.operations else etcd.call_idempotent
@@ -104,7 +136,13 @@ class EtcdStore:
         if not ttl_s > 0:
             raise ValueError(f"a lease must live longer than {ttl_s} s")
         etcd = self._current_connection()
-        answer = await etcd.call_mutating(etcd.lease.LeaseGrant, rpc.LeaseGrantRequest(TTL=math.ceil(ttl_s)))
+        request = rpc.LeaseGrantRequest(TTL=math.ceil(ttl_s))
+        try:
+            answer = await etcd.call_mutating(etcd.lease.LeaseGrant, request)
+        except EtcdOutOfSpace:
+            if not await self._space.make_room(self._current_connection()):
+                raise
+            answer = await etcd.call_mutating(etcd.lease.LeaseGrant, request)
         return int(answer.ID)
 
     async def renew(self, lease: int) -> None:
@@ -138,6 +176,7 @@ class EtcdStore:
 
     async def close(self) -> None:
         self._closed = True
+        self._space.cancel()
         for watch in self._watches:
             watch.end_with_error(StoreUnavailable(f"the connection to {self._name} is closed"))
         for connection in (self._connection, self._former_connection):

@@ -18,13 +18,9 @@ import grpc.aio
 from aetcd import rpc
 
 from shoal.machine import timeouts
-from shoal.machine.installation import manual_page
 
 from .errors import StoreError, StoreUnavailable, WriteOutcomeUnknown
 from .etcd_messages import MATCHES_ALL
-
-LISTING_BYTES_MAX = 64 * 1024 * 1024
-"""The largest response that is accepted (gRPC's default is 4 MiB)."""
 
 PING_MS = round(2000 * timeouts.timeout_scale_factor())
 
@@ -39,7 +35,8 @@ CHANNEL_OPTIONS = (
     # Close a connection whose other end is frozen or gone without notice.
     ("grpc.keepalive_timeout_ms", PING_MS),
     ("grpc.http2.ping_timeout_ms", PING_MS),  # else it is a minute, in spite of the line above
-    ("grpc.max_receive_message_length", LISTING_BYTES_MAX),
+    # Lists come in pages, and watch events in fragments. A limit could only refuse what etcd has accepted.
+    ("grpc.max_receive_message_length", -1),
     # Each store has its own connection, straight to etcd.
     ("grpc.use_local_subchannel_pool", 1),
     ("grpc.enable_http_proxy", 0),
@@ -57,10 +54,6 @@ REFUSALS = (
 """The status codes with which etcd rejects a request (etcd: api/v3rpc/rpctypes/error.go)."""
 
 NO_SPACE = "database space exceeded"
-MAKE_SPACE = (
-    "compact and defragment it, and disarm its alarm NOSPACE "
-    f"({manual_page('reference/cluster/machines.md')})"
-)
 
 SERVER_NAME = "etcd"
 """The DNS name in every member's certificate. A target with several addresses has no name to verify."""
@@ -75,6 +68,10 @@ class EtcdRefused(StoreError):
     def __init__(self, code: grpc.StatusCode, reason: str) -> None:
         super().__init__(reason)
         self.code = code
+
+
+class EtcdOutOfSpace(WriteOutcomeUnknown):
+    """etcd has reached its quota. It can apply a write, and still report this (op-guide/maintenance)."""
 
 
 class EtcdConnection:
@@ -103,6 +100,10 @@ class EtcdConnection:
     async def call_idempotent(self, method: Callable[..., Any], request: object) -> Any:
         """Make a read-only or idempotent call, and return the response."""
         return await self._call_rpc(method, request, StoreUnavailable, wait_for_ready=True)
+
+    async def call_if_reachable(self, method: Callable[..., Any], request: object) -> Any:
+        """Make a read-only call that fails as soon as an attempt to connect does."""
+        return await self._call_rpc(method, request, StoreUnavailable, wait_for_ready=False)
 
     async def call_mutating(self, method: Callable[..., Any], request: object) -> Any:
         """Send a write request to etcd once, and return the response.
@@ -170,11 +171,8 @@ class EtcdConnection:
         code = error.code() if isinstance(error, grpc.aio.AioRpcError) else None
         if code in REFUSALS:
             return EtcdRefused(code, f"{self._name} refused: {error_text(error)}")
-        if code is grpc.StatusCode.RESOURCE_EXHAUSTED:
-            # etcd can apply a write and then report that it has no space (op-guide/maintenance). gRPC uses
-            # the same code for an oversized response. So the request may have been applied.
-            remedy = f"; {MAKE_SPACE}" if NO_SPACE in error_text(error) else ""
-            return error_type(f"{self._name} is full: {error_text(error)}{remedy}")
+        if code is grpc.StatusCode.RESOURCE_EXHAUSTED and NO_SPACE in error_text(error):
+            return EtcdOutOfSpace(f"{self._name} is full: {error_text(error)}")
         if code is grpc.StatusCode.DEADLINE_EXCEEDED or isinstance(error, TimeoutError):
             return error_type(f"{self._name} did not answer within {self._timeout_s:g} s")
         return error_type(f"{self._name} cannot be reached: {error_text(error)}")

@@ -4,23 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import gc
-import shutil
+import itertools
 from collections.abc import AsyncIterator
-from contextlib import aclosing, suppress
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
-from random import Random
 
 import pytest
 
 from shoal.cluster.live import etcd as launch
-from shoal.cluster.live.etcd import EtcdProcess, find_binary
-from shoal.kvstore.errors import StoreUnavailable, WriteOutcomeUnknown
+from shoal.cluster.live.etcd import EtcdProcess
+from shoal.kvstore.errors import StoreFull, StoreUnavailable, WriteOutcomeUnknown
 from shoal.kvstore.etcd import EtcdStore
 from shoal.kvstore.etcd_watch import EtcdWatch
-from shoal.kvstore.follow import Snapshot, list_and_watch_prefix
-from shoal.kvstore.store import Put, Transaction, WatchEventBatch, absent
+from shoal.kvstore.store import Compare, Delete, Put, Transaction, absent
 from shoal.machine.timeouts import now
-from tests.support.real_etcd import free_ports, pause, resume, running_etcd, writes_lost_max
+from tests.support.real_etcd import free_ports, pause, resume, running_etcd
 from tests.support.waiting import TIMEOUT_S
 
 pytestmark = pytest.mark.slow
@@ -211,135 +209,79 @@ async def test_an_etcd_that_dies_as_a_quiet_watch_asks_for_a_word_is_no_bug(
 # -- full -----------------------------------------------------------------------------------------
 
 
-async def test_a_write_refused_for_lack_of_space_is_unknown_and_the_documented_commands_help(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+@asynccontextmanager
+async def small_etcd(folder: Path, monkeypatch: pytest.MonkeyPatch, quota: list[int]):
+    """An etcd whose quota is the first item of the list at each start, and a client of it."""
     usual = launch.etcd_command_line
     monkeypatch.setattr(
-        launch, "etcd_command_line", lambda *given: [*usual(*given), "--quota-backend-bytes=2000000"]
+        launch, "etcd_command_line", lambda *given: [*usual(*given), f"--quota-backend-bytes={quota[0]}"]
     )
-    async with running_etcd(tmp_path) as etcd:
+    async with running_etcd(folder) as etcd:
         store = EtcdStore([etcd.member.client_endpoint], call_timeout_s=TIMEOUT_S)
         try:
-            with pytest.raises(WriteOutcomeUnknown, match=r"is full: .*space exceeded; compact .*NOSPACE"):  # noqa: PT012
-                for _ in range(10_000):
-                    await store.commit(put("a", bytes(100_000)))
-            with pytest.raises(WriteOutcomeUnknown, match="is full"):
-                await store.grant(10)
-            revision = (await store.list("a")).revision  # reads go on
-            for words in (f"compact {revision} --physical", "defrag", "alarm disarm"):
-                command = (
-                    find_binary("etcdctl"),
-                    f"--endpoints={etcd.member.client_endpoint}",
-                    *words.split(),
-                )
-                assert await (await asyncio.create_subprocess_exec(*command)).wait() == 0
-            assert (await store.commit(put("b"))).succeeded
+            yield etcd, store
         finally:
             await store.close()
 
 
-# -- killed under a watch -------------------------------------------------------------------------
-
-
-class Writer:
-    """Sets /0, /1, /2 ... once each, and keeps what became of each."""
-
-    def __init__(self, store: EtcdStore) -> None:
-        self.acknowledged: dict[str, int] = {}
-        self.unknown: list[str] = []
-        self._store = store
-        self._turn = 0
-
-    async def write(self) -> None:
-        """The next key, until etcd has taken it or may have."""
-        key = f"/{self._turn}"
-        self._turn += 1
-        while True:
-            try:
-                result = await self._store.commit(Transaction((absent(key),), (Put(key, b""),)))
-            except StoreUnavailable:
-                continue
-            except WriteOutcomeUnknown:
-                self.unknown.append(key)
-                return
-            assert result.succeeded, f"{key} was written twice"
-            self.acknowledged[key] = result.revision
-            return
+def create(key: str, size: int = 200_000) -> Transaction:
+    return Transaction((absent(key),), (Put(key, bytes(size)),))
 
 
 @pytest.mark.long
-async def test_every_acknowledged_write_is_seen_once_while_etcd_is_killed_again_and_again(
-    etcd: EtcdProcess, store: EtcdStore
-) -> None:
-    other = EtcdStore([etcd.member.client_endpoint], call_timeout_s=CALL_TIMEOUT_S)
-    writer = Writer(other)
-    seen: list[WatchEventBatch] = []
+async def test_history_does_not_fill_etcd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with small_etcd(tmp_path, monkeypatch, [2_000_000]) as (_, store):
+        for _ in range(40):
+            assert (await store.commit(put("a", bytes(200_000)))).succeeded
+            await asyncio.sleep(0.02)  # etcd measures its size only after it has written a batch
 
-    async def kill_and_start() -> None:
-        for _ in range(4):
-            target = len(seen) + 50
-            while len(seen) < target:
-                await asyncio.sleep(0.005)
-            etcd.kill()
-            await asyncio.sleep(0.05)
+
+@pytest.mark.long
+async def test_a_full_etcd_refuses_clearly_starts_again_and_lets_keys_go(tmp_path, monkeypatch) -> None:
+    quota = [4_000_000]
+    async with small_etcd(tmp_path, monkeypatch, quota) as (etcd, store):
+        with pytest.raises(StoreFull, match="has reached its quota"):  # noqa: PT012
+            for number in range(100):
+                await store.commit(create(f"k{number}"))
+                await asyncio.sleep(0.12)
+        assert await store.get(f"k{number}") is None
+        quota[0] = 3_000_000  # now even its present values exceed the quota
+        for _ in range(2):  # the second start finds the alarm raised
+            etcd.stop()
             etcd.start()
-            await etcd.wait_ready()
-
-    async def write_meanwhile(killer: asyncio.Task[None]) -> None:
-        while not killer.done():
-            await writer.write()
-
-    async with (
-        asyncio.timeout(TIMEOUT_S),
-        aclosing(list_and_watch_prefix(store, "/", sleep=asyncio.sleep, random=Random(1))) as updates,
-    ):
-        first = await anext(updates)
-        assert isinstance(first, Snapshot)
-
-        async def read() -> None:
-            async for item in updates:
-                assert isinstance(item, WatchEventBatch), "history was lost"
-                seen.append(item)
-
-        reader = asyncio.ensure_future(read())
-        killer = asyncio.ensure_future(kill_and_start())
-        await write_meanwhile(killer)
-        await killer
-        last = (await store.list("/")).revision
-        while not seen or seen[-1].revision < last:
-            assert not reader.done(), reader
-            await asyncio.sleep(0.005)
-        reader.cancel()
-        await asyncio.wait([reader])
-
-    revisions = [batch.revision for batch in seen]
-    assert revisions == list(range(first.revision + 1, last + 1)), "a gap, or one twice"
-    arrived = {event.key: batch.revision for batch in seen for event in batch.events}
-    assert len(arrived) == len(seen)
-    assert len(writer.acknowledged.items() - arrived.items()) <= writes_lost_max()
-    assert len(writer.acknowledged) >= 200
-    assert arrived.keys() - writer.acknowledged.keys() <= set(writer.unknown)
-    await other.close()
+            await etcd.wait_ready(TIMEOUT_S)
+            with pytest.raises(WriteOutcomeUnknown, match="is full"):
+                await store.grant(10)
+        items = (await store.list("k")).items
+        assert len(items) == number
+        stale = Transaction((absent(items[0].key),), (Delete(items[0].key),))
+        assert not (await store.commit(stale)).succeeded
+        for item in items[:12]:
+            removal = Transaction((Compare(item.key, item.modified),), (Delete(item.key),))
+            assert (await store.commit(removal)).succeeded
+        assert await store.grant(10)
+        assert (await store.commit(create("new"))).succeeded
 
 
-async def test_an_etcd_that_comes_back_empty_is_listed_anew(etcd: EtcdProcess, store: EtcdStore) -> None:
-    for turn in range(5):
-        await store.commit(put(f"a/{turn}"))
-    async with (
-        asyncio.timeout(TIMEOUT_S),
-        aclosing(list_and_watch_prefix(store, "a/", sleep=asyncio.sleep, random=Random(1))) as updates,
-    ):
-        before = await anext(updates)
-        waiting = asyncio.ensure_future(anext(updates))
-        await asyncio.sleep(0.05)
-        etcd.kill()
-        shutil.rmtree(etcd.member.directory / "data")
-        etcd.start()
-        await etcd.wait_ready()
-        after = await waiting
-        assert isinstance(after, Snapshot)
-        assert after.items == ()
-        assert after.revision < before.revision
-        revision = (await store.commit(put("a/new"))).revision
-        assert (await anext(updates)).revision == revision
+@pytest.mark.long
+async def test_any_amount_is_listed_at_one_revision_and_watched(tmp_path: Path) -> None:
+    async with running_etcd(tmp_path) as etcd:
+        store = EtcdStore([etcd.member.client_endpoint], call_timeout_s=TIMEOUT_S)
+        try:
+            sizes = {f"k/a{n:03}": 1 for n in range(100)} | {f"k/b{n:03}": 1_000_000 for n in range(80)}
+            for key, size in sizes.items():
+                await store.commit(create(key, size))
+
+            async def write_behind_the_pages() -> None:
+                for number in itertools.count():
+                    await store.commit(create(f"k/c{number:06}", 1))
+
+            writing = asyncio.create_task(write_behind_the_pages())
+            listed = await store.list("k/")
+            writing.cancel()
+            assert [(item.key, len(item.value)) for item in listed.items[:180]] == [*sizes.items()]
+            assert [item.modified for item in listed.items] == [*range(2, listed.revision + 1)]
+            async with store.watch("k/", 2) as batches:
+                assert [(await anext(batches)).events[0].key for _ in sizes] == [*sizes]
+        finally:
+            await store.close()

@@ -27,7 +27,13 @@ POLL_S = 0.01
 STOP_S = 1.0
 """The last members of a store wait much longer than this for a new leader, in vain."""
 LOG_LINES_SHOWN = 5
+HEALTH = "/health?exclude=NOSPACE"
+"""A full etcd counts as ready, because its clients make room (kvstore/etcd_space.py)."""
 HEALTH_BYTES_MAX = 4096
+QUOTA_BYTES = 2 << 30
+"""The size at which etcd's database is full. This is etcd's default."""
+SPARE_BYTES = 16 << 20
+"""A full etcd gets this much more when it starts, so that its hosts can register."""
 
 HISTORY_REVISIONS = 10_000
 """Revisions that etcd keeps for watches that reconnect. It compacts older ones every five minutes."""
@@ -110,6 +116,10 @@ def etcd_command_line(binary: Path, member: EtcdMember, cluster: Sequence[EtcdMe
     if len(cluster) == 1 and is_guest_kernel():  # its timer ticks are costly
         # The leases of supervised nodes are long, and a commit of the backend only shortens a recovery.
         settings |= {"heartbeat-interval": "500", "election-timeout": "2500", "backend-batch-interval": "10s"}
+    with contextlib.suppress(FileNotFoundError):
+        needed = (member.data_directory / "member/snap/db").stat().st_size + SPARE_BYTES
+        if needed > QUOTA_BYTES:
+            settings["quota-backend-bytes"] = str(needed)
     return [str(binary), *(f"--{name}={value}" for name, value in settings.items())]
 
 
@@ -169,6 +179,12 @@ class EtcdProcess:
                 start_new_session=True,
             )
 
+    def restart(self, binary: Path) -> None:
+        """Start etcd again on its data. Raises EtcdFailed if that is gone: hosts would forget the swarm."""
+        if not self.member.data_directory.is_dir():
+            raise EtcdFailed(f"{self.member.data_directory} is missing: restore it")
+        self.start(binary)
+
     async def wait_ready(self, timeout_s: float = timeouts.HANG_S) -> None:
         """Wait until this etcd member accepts writes. Raises EtcdFailed if it exits or the wait times out."""
         deadline = timeouts.Deadline(timeout_s)
@@ -225,7 +241,7 @@ async def is_healthy(member: EtcdMember) -> bool:
                 member.address, member.client_port, ssl=_ssl_context(member)
             )
             try:
-                writer.write(f"GET /health HTTP/1.0\r\nHost: {member.client_endpoint}\r\n\r\n".encode())
+                writer.write(f"GET {HEALTH} HTTP/1.0\r\nHost: {member.client_endpoint}\r\n\r\n".encode())
                 return b'"health":"true"' in await reader.read(HEALTH_BYTES_MAX)
             finally:
                 writer.close()
