@@ -161,6 +161,10 @@ class Cluster(msgspec.Struct, kw_only=True):
     """Until a move to ``block`` is complete: the blocks whose addresses the cluster's files may have."""
     formed: list[str] = []
     """The address of each store that was started for `docker swarm init`."""
+    formed_etcd: dict[str, ProcessIdentity | None] = {}
+    """The process of each of those stores, by its address, or None while it is down."""
+    etcd_crashes: int = 0
+    """How often any etcd of the cluster has ended by itself."""
     lost_members: dict[int, float] = {}
     """When each killed etcd member will restart, in Unix time."""
     own_broker: bool = False
@@ -217,7 +221,7 @@ class Cluster(msgspec.Struct, kw_only=True):
     def forget_processes(self) -> None:
         """Remove all processes from this record."""
         self.supervisor = self.broker_process = self.fast_path_process = None
-        self.etcd, self.lost_members = [], {}
+        self.etcd, self.formed_etcd, self.lost_members = [], {}, {}
         for entry in self.nodes:
             entry.process = None
 

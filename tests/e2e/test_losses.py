@@ -9,14 +9,15 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
+from shoal.cli.main import shoal as cli
 from shoal.cluster.connections import etcdctl_path_and_environment
 from shoal.cluster.engine_client import EngineApiError, EngineClient
-from shoal.cluster.layout import ClusterOptions, etcd_address
+from shoal.cluster.layout import ClusterOptions
 from shoal.cluster.lifecycle import restart, start, stop
-from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
 from shoal.cluster.processes import wait_for_exit
-from shoal.cluster.record import Cluster, etcd_member_name, require_running_cluster
+from shoal.cluster.record import Cluster, require_running_cluster
 from tests.support.waiting import TIMEOUT_S, wait_until
 
 pytestmark = pytest.mark.long
@@ -66,6 +67,7 @@ def test_etcd_is_killed_and_comes_back(lossy: Cluster) -> None:
     run_in("app", "node-2", "web-2")
     (etcd,) = lossy.etcd
     assert etcd is not None
+    os.kill(lossy.supervisor.pid, signal.SIGSTOP)  # or the outage would be too short to look at
     os.kill(etcd.pid, signal.SIGKILL)
     wait_for_exit([etcd], TIMEOUT_S)
     with pytest.raises(EngineApiError, match="cannot be reached") as refused:
@@ -76,25 +78,17 @@ def test_etcd_is_killed_and_comes_back(lossy: Cluster) -> None:
     assert reaches("node-2", "web-2", "web-1"), "running containers keep talking, names and all"
     engine("node-1").request_json("POST", "/networks/create", {"Name": "mine"})
     run_in("mine", "node-1", "local")
-    assert lossy.certificate_directory is not None
-    member = EtcdMember(
-        name="store",
-        directory=lossy.directory / "etcd",
-        client_port=2379,
-        peer_port=2380,
-        address=etcd_address(lossy.block),
-        certificates=lossy.certificate_directory / etcd_member_name(1),
-    )
-    again = EtcdProcess(member)
-    again.start()
-    try:
-        wait_until(lambda: _works(lambda: overlay("more")))
-        wait_until(lambda: "more" in [n["Name"] for n in engine("node-3").request_json("GET", "/networks")])
-        assert reaches("node-2", "web-2", "web-1")
-        states = [node["Status"]["State"] for node in engine("node-2").request_json("GET", "/nodes")]
-        assert states == ["ready"] * 3
-    finally:
-        again.kill()
+    status = CliRunner().invoke(cli, ["status", "--name", lossy.name], standalone_mode=False)
+    assert status.return_value == 1
+    assert f"the etcd in {lossy.directory}/etcd has ended" in status.stderr
+    os.kill(lossy.supervisor.pid, signal.SIGCONT)
+    wait_until(lambda: _works(lambda: overlay("more")))
+    wait_until(lambda: _works(lambda: engine("node-3").request_json("GET", "/networks/more")))
+    assert reaches("node-2", "web-2", "web-1")
+    wait_until(lambda: _works(lambda: engine("node-2").request_json("GET", "/nodes")))
+    states = [node["Status"]["State"] for node in engine("node-2").request_json("GET", "/nodes")]
+    assert states == ["ready"] * 3
+    assert CliRunner().invoke(cli, ["status", "--name", lossy.name], standalone_mode=False).return_value == 0
 
 
 def _works(act: Callable[[], None]) -> bool:

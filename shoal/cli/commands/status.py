@@ -11,7 +11,15 @@ import click
 
 from shoal.advice.suggestions import docker_env_command, suggested_command
 from shoal.cli import service_status, site_status
-from shoal.cli.output import build_table, json_option, name_option, print_json, print_next_step, print_table
+from shoal.cli.output import (
+    build_table,
+    json_option,
+    name_option,
+    print_error,
+    print_json,
+    print_next_step,
+    print_table,
+)
 from shoal.cluster.engine_client import EngineApiError, EngineClient
 from shoal.cluster.record import NodeEntry, require_cluster, stopped_advice
 from shoal.node.model.network import lan_address6
@@ -39,6 +47,7 @@ COLUMNS = (
 def gather_status(name: str) -> dict[str, Any]:
     """Query a cluster's nodes, services and open ports, and return the data for `shoal status --json`."""
     from shoal.cli.node_status import node_statuses, query_statuses
+    from shoal.cluster.health import describe_failed_processes
 
     cluster = require_cluster(name)
     with ThreadPoolExecutor(max_workers=16) as pool:
@@ -54,6 +63,7 @@ def gather_status(name: str) -> dict[str, Any]:
     return {
         "name": cluster.name,
         "state": "stopped" if cluster.is_stopped else "running",
+        "errors": describe_failed_processes(cluster),
         "nodes": nodes,
         "services": service_status.fetch_services(_manager_clients(cluster.nodes, nodes)),
         "open": sorted(open_ports, key=lambda port: (port["port"], port["address"], port["protocol"])),
@@ -70,6 +80,7 @@ def _manager_clients(entries: list[NodeEntry], nodes: list[dict[str, Any]]) -> l
         EngineClient(entry.config.socket_path, TIMEOUT_S)
         for entry, node in zip(entries, nodes, strict=True)
         if node["containers"] is not None and node["role"] == "manager"
+        if node.get("store") in (None, "connected")
     ]
 
 
@@ -179,13 +190,14 @@ def render_status(gathered: dict[str, Any]) -> Group:
         parts += ["", OPEN, *lines]
     if lines := list(site_status.describe_lateness(gathered)):
         parts += ["", *lines]
+    parts += [f"Error: {error}" for error in gathered["errors"]]
     return Group(*parts)
 
 
 @click.command()
 @name_option
 @json_option
-def command(name: str, as_json: bool) -> None:
+def command(name: str, as_json: bool) -> int:
     """Show the hosts and sites of a cluster, and the services of its swarm.
 
     STORE is the latest etcd revision that the host has seen. SEEN BY is how many other hosts see it
@@ -195,14 +207,22 @@ def command(name: str, as_json: bool) -> None:
     \b
     shoal status
     shoal status --json | jq '.nodes[].state'
+
+    Exit code 1: an etcd or the supervisor is down, and no fault has asked for that.
     """
     gathered = gather_status(name)
     if as_json:
         print_json(gathered)
-        return
-    if gathered["state"] == "stopped":
+    elif gathered["state"] == "stopped":
         click.echo(f"Cluster {name} is stopped: {stopped_advice(require_cluster(name))}.")
-        return
+    else:
+        _print_running_cluster(gathered)
+    for error in gathered["errors"]:
+        print_error(error)
+    return 1 if gathered["errors"] else 0
+
+
+def _print_running_cluster(gathered: dict[str, Any]) -> None:
     print_table(COLUMNS, _node_rows(gathered), GAP)
     for columns, rows in site_status.site_tables(gathered):
         click.echo()
@@ -222,4 +242,4 @@ def command(name: str, as_json: bool) -> None:
         click.echo("* Docker commands in this terminal go to this host.", err=True)
     else:
         first = nodes[0]["name"]
-        print_next_step(docker_env_command(first, name), f"to send docker commands to {first}")
+        print_next_step(docker_env_command(first, gathered["name"]), f"to send docker commands to {first}")

@@ -48,15 +48,10 @@ class BrokerProcess:
                 start_new_session=True,
             )
         self._cluster.broker_process = identify_process(self._process.pid)
-        self._cluster.save_record()
 
-    def restart_if_killed(self) -> None:
-        """Restart the MQTT broker if it was killed by a signal.
-
-        A broker that exited on its own is not restarted; see broker.log for the cause.
-        """
-        if self._process is not None and (self._process.poll() or 0) < 0:
-            self.start()
+    def has_ended(self) -> bool:
+        """Return whether the broker was started, and has exited since."""
+        return self._process is not None and self._process.poll() is not None
 
     def kill(self) -> None:
         """Kill the MQTT broker's process. A clean shutdown is unnecessary, as it stores nothing on disk."""

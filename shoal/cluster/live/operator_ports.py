@@ -34,8 +34,8 @@ class OperatorPorts:
     def __init__(self, cluster: Cluster, selector: selectors.BaseSelector) -> None:
         self._cluster, self._selector = cluster, selector
         self._listening: dict[str, socket.socket] = {}
-        self._servers: list[subprocess.Popen[bytes]] = []
-        """Nodes that are added after the start of a server get a further server."""
+        self._servers: dict[subprocess.Popen[bytes], list[str]] = {}
+        """The nodes of each server. Nodes that are added after the start of a server get a further one."""
 
     def open(self, nodes: list[NodeEntry]) -> None:
         """Begin to listen for these nodes."""
@@ -53,10 +53,19 @@ class OperatorPorts:
             [sys.executable, "-P", "-m", "shoal.cluster.hosts.server", self._cluster.name, *arguments],
             pass_fds=tuple(descriptors.values()),
         )
-        self._servers.append(server)
+        self._servers[server] = list(descriptors)
         for listening in self._listening.values():
             self._selector.unregister(listening)
         self.close()
+
+    def has_ended_server(self) -> bool:
+        """Return whether a server has exited, so that nobody listens at its ports."""
+        return any(server.poll() is not None for server in self._servers)
+
+    def reopen(self) -> None:
+        """Listen again for the nodes of the servers that have exited."""
+        for server in [server for server in self._servers if server.poll() is not None]:
+            self.open([*map(self._cluster.node_by_name, self._servers.pop(server))])
 
     def close(self) -> None:
         """Close this process's copies of the sockets."""

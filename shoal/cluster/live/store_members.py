@@ -6,12 +6,13 @@ within half a second, if they have a quorum.
 
 from __future__ import annotations
 
-import sys
 import time
+from functools import partial
 
 from shoal.cluster.layout import etcd_address, etcd_directory
 from shoal.cluster.live.cluster_etcd import etcd_binary_of_cluster
 from shoal.cluster.live.etcd import EtcdFailed, EtcdMember, EtcdProcess
+from shoal.cluster.live.restarts import Starters, report
 from shoal.cluster.processes import identify_process
 from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster, ClusterError, etcd_member_name
 
@@ -47,7 +48,8 @@ class EtcdMemberSupervisor:
         binary = etcd_binary_of_cluster(self._cluster)
         for process in self.processes:
             process.start(binary)
-        self._update_cluster_record()
+        self._note_processes()
+        self._cluster.save_record()
 
     def kill_member_temporarily(self, number: int, duration_s: float) -> None:
         """Kill a member, and schedule its restart after ``duration_s``. Raises ClusterError."""
@@ -60,7 +62,7 @@ class EtcdMemberSupervisor:
             raise ClusterError(f"a member can be down for at most {LOST_S_MAX:g} s, not {duration_s:g}")
         self.processes[number - 1].kill()
         self._due[number] = time.monotonic() + duration_s
-        self._update_cluster_record()
+        self._note_processes()
 
     def restart_killed_members(self) -> None:
         """Start all killed members now."""
@@ -76,12 +78,24 @@ class EtcdMemberSupervisor:
         now = time.monotonic()
         for number in [number for number, at in self._due.items() if at <= now]:
             try:
-                self.processes[number - 1].start(etcd_binary_of_cluster(self._cluster))
+                self._restart_member(self.processes[number - 1])
                 del self._due[number]
-            except EtcdFailed as error:
-                print(f"member {number} of the store cannot start: {error}", file=sys.stderr, flush=True)
+            except (EtcdFailed, OSError) as error:
+                report(f"member {number} of the store cannot start: {error}")
                 self._due[number] = now + RETRY_S
-        self._update_cluster_record()
+        self._note_processes()
+
+    def crashed_members(self) -> Starters:
+        """Return the members that are down, although no fault has killed them."""
+        return {
+            f"etcd {process.member.name}": partial(self._restart_member, process)
+            for number, process in enumerate(self.processes, 1)
+            if process.pid is None and number not in self._due
+        }
+
+    def _restart_member(self, process: EtcdProcess) -> None:
+        process.restart(etcd_binary_of_cluster(self._cluster))
+        self._note_processes()
 
     @property
     def has_quorum(self) -> bool:
@@ -93,10 +107,9 @@ class EtcdMemberSupervisor:
         """The seconds until the next killed etcd member should restart; None if no restart is scheduled."""
         return max(0.0, min(self._due.values()) - time.monotonic()) if self._due else None
 
-    def _update_cluster_record(self) -> None:
-        """Save the PIDs and the scheduled restart times of the etcd members in cluster.json."""
+    def _note_processes(self) -> None:
+        """Put the PIDs and the scheduled restart times into the cluster's record, which the caller saves."""
         pids = [process.pid for process in self.processes]
         self._cluster.etcd = [identify_process(pid) if pid is not None else None for pid in pids]
         ahead = time.time() - time.monotonic()
         self._cluster.lost_members = {number: at + ahead for number, at in self._due.items()}
-        self._cluster.save_record()

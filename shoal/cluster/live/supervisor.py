@@ -1,7 +1,8 @@
 """The process that starts and watches all other processes of a cluster: etcd, the nodes, the MQTT broker.
 
 It creates the certificates, starts etcd, and imports the node's code meanwhile. Then it forks the nodes,
-starts the broker when they are ready, and waits for commands and for children that exit.
+starts the broker when they are ready, and waits for commands and for children that exit. Each child that ends
+by itself starts again, except a node: its death is a power failure, until `shoal restart`.
 
 Nodes are forked after the imports, so each starts in milliseconds and they share memory. Forking is safe
 because there are no threads: this process never opens a gRPC channel or keeps an event loop running.
@@ -28,17 +29,13 @@ from typing import TYPE_CHECKING
 from shoal.cluster.command import GRACE_S_MAX, Command
 from shoal.cluster.deletion import delete_cluster_directory
 from shoal.cluster.layout import add_node_entries
-from shoal.cluster.live import fast_path, node_processes
-from shoal.cluster.live.broker import BrokerProcess
-from shoal.cluster.live.etcd import EtcdFailed, EtcdProcess
+from shoal.cluster.live import node_processes
+from shoal.cluster.live.etcd import EtcdFailed
 from shoal.cluster.live.lease_expiry import DeadNodeLeaseRevoker
-from shoal.cluster.live.operator_ports import OperatorPorts
+from shoal.cluster.live.services import ClusterServices
 from shoal.cluster.live.startup_progress import StartupProgressPipe
-from shoal.cluster.live.store_members import EtcdMemberSupervisor
 from shoal.cluster.live.supervisor_commands import SupervisorCommandServer
-from shoal.cluster.live.swarm_stores import PerSwarmEtcdSupervisor
 from shoal.cluster.locks import lock_cluster_directory
-from shoal.cluster.log_files import start_log_rotation
 from shoal.cluster.processes import fork, identify_process, send_signal
 from shoal.cluster.record import Cluster, ClusterError, NodeEntry, load
 from shoal.cluster.stored_data import has_data
@@ -50,6 +47,7 @@ if TYPE_CHECKING:
     from shoal.node.edge.process import SupervisorOptions
 
 SIGNALS = (signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+SAVE_AGAIN_S = 1.0
 
 
 class LiveClusterSupervisor:
@@ -59,14 +57,13 @@ class LiveClusterSupervisor:
         """Prepare to run a cluster. Progress is signalled to `shoal up` on the pipe ``changes``."""
         self.cluster = cluster
         self.changes = StartupProgressPipe(changes)
-        self.store = EtcdMemberSupervisor(cluster) if cluster.swarm else None
-        self.swarm_stores = PerSwarmEtcdSupervisor(cluster)
-        self.broker = BrokerProcess(cluster) if cluster.own_broker else None
         self.selector = selectors.DefaultSelector()
-        self.operator_ports = OperatorPorts(cluster, self.selector)
+        self.services = ClusterServices(cluster, self.selector, self._close_inherited_descriptors)
+        self.store = self.services.store
         self.children: dict[int, NodeEntry] = {}
         self.leases = DeadNodeLeaseRevoker(self._close_inherited_descriptors)
-        self.stopping = False
+        self.is_record_saved = True
+        self.has_started = self.stopping = False
         self.stops_gracefully = not cluster.is_temporary
 
     # -- starting ---------------------------------------------------------------------------------
@@ -76,10 +73,10 @@ class LiveClusterSupervisor:
         lock_cluster_directory(self.cluster.directory)
         self.cluster.supervisor = identify_process(os.getpid())
         gc.disable()  # imports create little garbage, and collecting it takes a tenth of the startup time
-        self.log_rotation = start_log_rotation(self.cluster.directory, self.changes.close)
         os.umask(0o077)  # only the cluster's user can read its files
         self._listen_for_commands_and_signals()
         try:
+            self.services.log_rotation.start()
             self._start_all_processes()
             self._run_event_loop()
         except (ClusterError, EtcdFailed) as error:
@@ -104,16 +101,14 @@ class LiveClusterSupervisor:
         if self.store is not None:
             self.store.start()
             self.changes.signal_cluster_state_changed(cluster)
-        self.swarm_stores.resume()
+        self.services.swarm_stores.resume()
         import shoal.node.edge.process  # noqa: F401 - imported once, before the nodes are forked
         from shoal.cluster.live.last_run import end_last_run
 
         if cluster.code is None:
             cluster.code = code_digest()  # while etcd starts
         sync_credentials(cluster)
-        cluster.fast_path_process = identify_process(
-            fast_path.start_fast_path_process(cluster.directory, self._close_inherited_descriptors)
-        )
+        self.services.fast_path.start()
         asyncio.run(self._wait_for_stores())
         gc.freeze()  # keeps imported objects shared after fork: the collector never writes to them
         gc.enable()
@@ -123,14 +118,10 @@ class LiveClusterSupervisor:
             # In a cluster that has been used, other nodes may have left the swarm.
             self._fork_agent(entry, [entry] if is_resuming else cluster.nodes, is_resuming=is_resuming)
         self._save_and_announce_cluster_state()
-        self.operator_ports.open(cluster.nodes)
-
-    @property
-    def _etcd_processes(self) -> list[EtcdProcess]:
-        return [*(self.store.processes if self.store else ()), *self.swarm_stores.processes]
+        self.services.operator_ports.open(cluster.nodes)
 
     async def _wait_for_stores(self) -> None:
-        await asyncio.gather(*(process.wait_ready() for process in self._etcd_processes))
+        await asyncio.gather(*(process.wait_ready() for process in self.services.etcd_processes))
 
     def _listen_for_commands_and_signals(self) -> None:
         """Open the command socket, and route signals to the selector through a wakeup pipe."""
@@ -190,11 +181,10 @@ class LiveClusterSupervisor:
         from shoal.node.edge.process import run
 
         os.close(reader)
-        signal.set_wakeup_fd(-1)
         for number in SIGNALS:
             signal.signal(number, signal.SIG_DFL)
-        signal.pthread_sigmask(signal.SIG_SETMASK, [signal.SIGHUP])  # until the node can add neighbors
         self._close_inherited_descriptors()
+        signal.pthread_sigmask(signal.SIG_SETMASK, [signal.SIGHUP])  # until the node can add neighbors
         lock_cluster_directory(self.cluster.directory)
         output = os.open(entry.config.directory / "output.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
         os.dup2(output, 1)
@@ -209,8 +199,9 @@ class LiveClusterSupervisor:
 
     def _close_inherited_descriptors(self) -> None:
         """Close the supervisor's file descriptors in a forked child."""
+        signal.set_wakeup_fd(-1)
         self.commands.close()
-        self.operator_ports.close()
+        self.services.operator_ports.close()
         self.selector.close()
         self.changes.close()
 
@@ -226,19 +217,21 @@ class LiveClusterSupervisor:
         if is_ready and entry.process is not None and entry.process.pid == pid:
             entry.state = "ready"
         self._save_and_announce_cluster_state()
-        if self.broker is not None and all(node.state == "ready" for node in self.cluster.nodes):
-            self.broker.start()  # not earlier: it would take processor time from the nodes
+        if not self.has_started and all(node.state == "ready" for node in self.cluster.nodes):
+            self.has_started = True
+            if self.services.broker is not None:
+                self.services.broker.start()  # not earlier: it would take processor time from the nodes
+                self._save_and_announce_cluster_state()
 
     # -- waiting ----------------------------------------------------------------------------------
 
     def _run_event_loop(self) -> None:
         while not self.stopping:
-            for key, _ in self.selector.select(
-                self.store.seconds_until_restart if self.store is not None else None
-            ):
+            if self.services.restart_children() or not self.is_record_saved:
+                self._save_and_announce_cluster_state()
+            timers = self.services.seconds_until_restarts + ([] if self.is_record_saved else [SAVE_AGAIN_S])
+            for key, _ in self.selector.select(min(timers, default=None)):
                 key.data()
-            if self.store is not None and self.store.seconds_until_restart == 0.0:
-                self.store.restart_due_members()
 
     def _handle_signals(self) -> None:
         for number in os.read(self.signals, 4096):
@@ -249,8 +242,6 @@ class LiveClusterSupervisor:
         self._reap_agents()
         if not self.stopping:
             self.leases.start_due_revocations()
-        if self.broker is not None and not self.stopping:
-            self.broker.restart_if_killed()
 
     def _reap_agents(self) -> None:
         """Reap the node processes that have exited, and mark their nodes as dead in cluster.json."""
@@ -264,7 +255,13 @@ class LiveClusterSupervisor:
 
     def _save_and_announce_cluster_state(self) -> None:
         """Save cluster.json, answer the commands that have finished, and tell `shoal up` to read the file."""
-        self.cluster.save_record()
+        try:
+            self.cluster.save_record()
+            self.is_record_saved = True
+        except OSError:
+            if not self.has_started:
+                raise
+            self.is_record_saved = False  # a full disk must not stop a cluster that runs
         self.commands.answer_finished_commands()
         self.changes.signal_cluster_state_changed(self.cluster)
 
@@ -275,9 +272,9 @@ class LiveClusterSupervisor:
         """
         match command.command:
             case "start-swarm-store":
-                return self.swarm_stores.start()
+                return self.services.swarm_stores.start()
             case "remove-swarm-store":
-                self.swarm_stores.kill_and_delete_store(command.store)
+                self.services.swarm_stores.kill_and_delete_store(command.store)
             case "stop":
                 self.stopping = True
             case "add-nodes":
@@ -290,8 +287,10 @@ class LiveClusterSupervisor:
                 raise ClusterError(f'cluster "{self.cluster.name}" has no swarm, so it has no store')
             case "lose-store-member":
                 self.store.kill_member_temporarily(command.member, command.duration_s)
+                self._save_and_announce_cluster_state()
             case "restore-store-members":
                 self.store.restart_killed_members()
+                self._save_and_announce_cluster_state()
         return ""
 
     def _is_command_done(self, command: Command) -> bool:
@@ -318,7 +317,7 @@ class LiveClusterSupervisor:
         for entry in cluster.nodes[count:]:
             self._fork_agent(entry, [entry])
         self._save_and_announce_cluster_state()
-        self.operator_ports.open(cluster.nodes[count:])
+        self.services.operator_ports.open(cluster.nodes[count:])
 
     def _restart_agent(self, entry: NodeEntry) -> None:
         """Stop a node's process if it is running, and fork a new process for the node."""
@@ -334,23 +333,14 @@ class LiveClusterSupervisor:
 
     def _stop_all_processes(self) -> None:
         """Stop the cluster's nodes first, and then etcd, the MQTT broker and the helper processes."""
-        self.operator_ports.kill_servers()
+        self.services.operator_ports.kill_servers()
         if self.stops_gracefully:
             node_processes.stop(*self.cluster.nodes, grace_s=GRACE_S_MAX)
         else:
             node_processes.stop(*self.cluster.nodes, number=signal.SIGINT)
         self._reap_agents()
         self.leases.kill_revoker_processes()
-        for process in self._etcd_processes:
-            if self.stops_gracefully:
-                process.stop()
-            else:
-                process.kill()
-        if self.broker is not None:
-            self.broker.kill()
-        send_signal(self.cluster.fast_path_process, signal.SIGKILL)
-        os.kill(self.log_rotation, signal.SIGKILL)
-        os.waitpid(self.log_rotation, 0)
+        self.services.stop(is_graceful=self.stops_gracefully)
         with contextlib.suppress(FileNotFoundError):
             self.cluster.command_socket.unlink()
 

@@ -7,10 +7,13 @@ from __future__ import annotations
 
 import shutil
 import time
+from functools import partial
 
 from shoal.cluster.layout import FIRST_SWARM_STORE, swarm_store_directory
 from shoal.cluster.live.cluster_etcd import etcd_binary_of_cluster
 from shoal.cluster.live.etcd import EtcdMember, EtcdProcess
+from shoal.cluster.live.restarts import Starters
+from shoal.cluster.processes import identify_process
 from shoal.cluster.record import ETCD_CLIENT_PORT, ETCD_PEER_PORT, Cluster, ClusterError
 
 SWARMS_MAX = 40
@@ -34,6 +37,19 @@ class PerSwarmEtcdSupervisor:
         for endpoint in self._cluster.formed:
             self._running[endpoint] = EtcdProcess(self._etcd_member(endpoint))
             self._running[endpoint].start(etcd_binary_of_cluster(self._cluster))
+        self._note_processes()
+
+    def crashed_stores(self) -> Starters:
+        """Return the stores whose etcd has ended."""
+        return {
+            f"etcd {process.member.name}": partial(self._restart_store, process)
+            for process in self._running.values()
+            if process.pid is None
+        }
+
+    def _restart_store(self, process: EtcdProcess) -> None:
+        process.restart(etcd_binary_of_cluster(self._cluster))
+        self._note_processes()
 
     def start(self) -> str:
         """Start an empty etcd for a new swarm, and return its address. Raises ClusterError, EtcdFailed."""
@@ -65,7 +81,14 @@ class PerSwarmEtcdSupervisor:
     def _update_cluster_record(self) -> None:
         """Save the addresses of the running swarm stores in the cluster's file cluster.json."""
         self._cluster.formed = list(self._running)
+        self._note_processes()
         self._cluster.save_record()
+
+    def _note_processes(self) -> None:
+        pids = {address: process.pid for address, process in self._running.items()}
+        self._cluster.formed_etcd = {
+            address: None if pid is None else identify_process(pid) for address, pid in pids.items()
+        }
 
     def _etcd_member(self, endpoint: str) -> EtcdMember:
         directory = swarm_store_directory(self._cluster, endpoint)

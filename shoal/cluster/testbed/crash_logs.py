@@ -9,7 +9,7 @@ from datetime import datetime
 
 from shoal.cluster.hosts.client import HostUnreachable
 from shoal.cluster.hosts.host import Host, open_hosts
-from shoal.cluster.record import Cluster, disk_full_message
+from shoal.cluster.record import Cluster, ClusterError, disk_full_message, load
 from shoal.judge.verdict import Verdict
 from shoal.machine import timeouts
 from shoal.node.edge.telemetry.log_lines import read
@@ -31,6 +31,8 @@ class NodeCrashLogScanner:
         self._threads = ThreadPoolExecutor(len(self._hosts)) if cluster.is_remote else None
         """The run waits for each scan, so other machines are asked at the same time."""
         self._crashes = NodeCrashCollector()
+        self._cluster, self._record_changed_ns = cluster, 0
+        self._etcd_crashes_before = 0 if is_new else cluster.etcd_crashes
         self._unread = [entry.config.name for entry in cluster.nodes if entry.state == "elsewhere"]
         unread = ", ".join(self._unread)
         reason = f"{unread} were not checked for crashes: look for node.bug in the logs on their machines"
@@ -58,6 +60,7 @@ class NodeCrashLogScanner:
 
         Lines are missed if a log is rotated twice between two calls.
         """
+        self._record_crashes_of_etcd()
         logs = (self._threads.map if self._threads else map)(self._read_new_lines, self._hosts)
         for (node, host), lines in zip(self._hosts.items(), list(logs), strict=True):
             for fields in map(read, lines):
@@ -67,6 +70,17 @@ class NodeCrashLogScanner:
                     self._record_gap(node, fields)
                     for listener in self.listeners:
                         listener(fields)
+
+    def _record_crashes_of_etcd(self) -> None:
+        """Record a gap if the supervisor has counted an etcd that no fault has killed."""
+        with suppress(OSError, ClusterError):  # the cluster is being deleted
+            changed_ns = self._cluster.record_path.stat().st_mtime_ns
+            if changed_ns == self._record_changed_ns:
+                return
+            self._record_changed_ns, cluster = changed_ns, load(self._cluster.name)
+            if cluster is not None and cluster.etcd_crashes > self._etcd_crashes_before:
+                remedy = "check the machine's free memory and disk space, and run it again"
+                self.gaps.record(Gap("trouble", "Shoal's own etcd has crashed", remedy))
 
     def accept_stand_ins(self, images: Collection[str]) -> None:
         """Forget the failed pulls of these images so far, because the run accepts their imitations."""
