@@ -35,6 +35,10 @@ class NotFound(NodeError):
     """The request names something that does not exist."""
 
 
+class NetworkNotFound(NotFound):
+    """The request names a network that this host does not know. The swarm may have a newer one."""
+
+
 class Conflict(NodeError):
     """The request conflicts with the current state of the object that it names."""
 
@@ -65,6 +69,10 @@ class NotImplemented(NodeError):  # noqa: A001 - the engine's own word for this 
 
 class Failed(NodeError):
     """A request failed inside the node. The Engine API reports this as HTTP 500, with the error's text."""
+
+
+class NetworkNotAttached(Failed):
+    """A container in a swarm cannot start, because this host does not know one of its networks."""
 
 
 def join_error_messages(problems: Sequence[str]) -> str:

@@ -15,6 +15,7 @@ from ..errors import InvalidParameter, NodeError
 from ..interfaces import Clock
 from ..model.facts import API_VERSION, API_VERSION_MIN, ENGINE_VERSION
 from .backend import EngineApiBackend
+from .current_view import answer_from_current_view
 from .docker_json.system import format_api_version
 from .http import Answer, HijackResponse, Request, Response, json_response
 from .inspector import ContainerInspector
@@ -118,7 +119,9 @@ class EngineApiApp:
         chosen, path_arguments = found
         if request.method != "GET" and _SWARM_OBJECTS.match(request.path):
             await self._swarm.confirm_quorum_by_probing()
-        return await chosen.handler(request, *path_arguments)
+        return await answer_from_current_view(
+            self._swarm, request, lambda: chosen.handler(request, *path_arguments)
+        )
 
 
 def strip_version_prefix(request: Request) -> Request:

@@ -22,7 +22,7 @@ from functools import partial
 
 from ..dns import files
 from ..dns.failures import FailedLookupLog
-from ..errors import Conflict, Failed, NodeError, NotFound
+from ..errors import Conflict, Failed, NetworkNotAttached, NodeError, NotFound
 from ..model.container import ContainerRecord
 from ..model.failpoint import Failpoint
 from ..model.ids import short
@@ -295,7 +295,7 @@ def not_attachable_error(network: NetworkRecord) -> Failed:
 def unknown_network_error(name: str, *, in_swarm: bool) -> NodeError:
     """Return Docker's error for a network that does not exist when a container starts."""
     if in_swarm:  # Docker then queries a manager, and relays its gRPC error
-        return Failed(
+        return NetworkNotAttached(
             f"Could not attach to network {name}: rpc error: code = NotFound desc = network {name} not found"
         )
     return NotFound(f"network {name} not found")

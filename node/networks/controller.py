@@ -14,7 +14,7 @@ from dataclasses import dataclass
 import msgspec
 
 from ..drivers.base import Driver
-from ..errors import Conflict, Forbidden, InvalidParameter, NotFound, Unavailable
+from ..errors import Conflict, Forbidden, InvalidParameter, NetworkNotFound, NotFound, Unavailable
 from ..interfaces import Clock
 from ..model.choices import new_id
 from ..model.ids import ALIAS_LABEL, random_local_object_id, random_swarm_object_id, short
@@ -116,7 +116,7 @@ class NetworkController:
                 f"network {term} is ambiguous ({len(matching)} matches found based on ID prefix)"
             )
         if not matching:
-            raise NotFound(f"network {term} not found")
+            raise NetworkNotFound(f"network {term} not found")
         return matching[0]
 
     def node_local_network_record(self, network: NetworkRecord) -> NetworkRecord:

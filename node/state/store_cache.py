@@ -14,7 +14,7 @@ import contextlib
 import random
 from collections.abc import Awaitable, Callable
 
-from shoal.kvstore.errors import StoreUnavailable, WriteOutcomeUnknown
+from shoal.kvstore.errors import StoreError, StoreFull, StoreUnavailable, WriteOutcomeUnknown
 from shoal.kvstore.follow import Snapshot, list_and_watch_prefix
 from shoal.kvstore.group_commit import TransactionBatcher
 from shoal.kvstore.store import CommitResult, Store, Transaction, WatchEventBatch
@@ -35,6 +35,9 @@ ATTEMPTS_MAX = 64
 """Maximum number of attempts at a change whose transactions keep conflicting."""
 PACE_S = 0.05
 """How long a group of changes waits at most for the watch event of the group before it."""
+
+COMPARE_AFTER_S = 1.0
+"""How long a read waits for the view before it looks whether only foreign keys have changed."""
 
 Plan = Callable[[View], Transaction]
 Commit = Callable[[Transaction], Awaitable[CommitResult]]
@@ -75,6 +78,8 @@ class StoreCache:
         self.listeners: list[Callable[[Changes], None]] = []
         self.connection_listeners: list[Callable[[bool, str], None]] = []
         """Called when the connection to the store breaks, with the reason, and when it is back."""
+        self._idle_revisions = range(0)
+        """Revisions that have changed only keys outside Shoal's root, and so come with no watch event."""
         self._clock = clock
         self._rng = rng
         self._fold = fold
@@ -98,6 +103,7 @@ class StoreCache:
         """Clear the view when the node leaves the swarm. Listeners see every record as deleted."""
         self.is_present = self.connected = False
         self.reason, self.committed = "not connected yet", 0
+        self._idle_revisions = range(0)
         self._apply_update(Snapshot(0, ()))
 
     def _apply_update(self, update: Snapshot | WatchEventBatch) -> None:
@@ -133,6 +139,38 @@ class StoreCache:
                 self._folded = asyncio.Event()
             await self._folded.wait()
 
+    async def catch_up(self) -> None:
+        """Wait until the view has every change that the store has confirmed so far. Raises Unavailable."""
+        reason = "it did not answer in time"
+        try:
+            async with timeouts.timeout(CHANGE_TIMEOUT_S):
+                newest = (await self.store.list(keys.LEADER)).revision  # any small prefix will do
+                reason = "its watch is stalled" if self.connected else self.reason
+                await self._wait_for_revision(newest)
+                return
+        except StoreError as error:
+            reason = str(error)
+        except TimeoutError:
+            pass
+        raise Unavailable(
+            f"the {self.name} store cannot be reached, so this host does not know the swarm's objects "
+            f"({reason}); running containers are not affected"
+        )
+
+    async def _wait_for_revision(self, revision: int) -> None:
+        def is_current(view: View) -> bool:
+            idle = self._idle_revisions
+            return view.revision >= revision or (view.revision in idle and revision in idle)
+
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(COMPARE_AFTER_S):
+                await self.wait_until(is_current)
+                return
+        listed = await self.store.list(keys.ROOT)
+        if {item.key: item.modified for item in listed.items} == self.view.revisions:
+            self._idle_revisions = range(self.view.revision, listed.revision + 1)
+        await self.wait_until(is_current)
+
     async def commit_change(self, plan: Plan, *, grouped: bool = False) -> int:
         """Commit a change to the store, wait until the view reflects it, and return its revision.
 
@@ -153,6 +191,10 @@ class StoreCache:
     async def _commit_and_await_view(self, plan: Plan, turn: QueuedStoreWrite, commit: Commit) -> int:
         try:
             committed = self.committed = await self._commit_with_retries(plan, turn, commit)
+        except StoreFull as error:
+            raise Unavailable(
+                f"the {self.name} store is full, so nothing was changed ({error}): remove configs or secrets"
+            ) from None
         except StoreUnavailable as error:
             raise self._unavailable_error(str(error)) from None
         except WriteOutcomeUnknown as error:

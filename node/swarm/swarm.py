@@ -96,6 +96,21 @@ class Swarm:
         if self._membership.is_manager and not self._membership.removed:
             await self._membership.confirm_quorum_by_probing()
 
+    async def prepare_read_of_manager(self, *, needs_quorum: bool) -> None:
+        """On a manager, wait until the view has all that the store has confirmed. Raises NodeError."""
+        if self._membership.is_manager and not self._membership.removed:
+            if needs_quorum:
+                self._membership.check_quorum()
+            await self._cache.catch_up()
+
+    async def catch_up_with_store(self) -> bool:
+        """In a swarm, wait until the view is current; return whether it has changed. Raises Unavailable."""
+        if not self._cache.is_present or self._membership.removed:
+            return False
+        before = self._cache.view.revision
+        await self._cache.catch_up()
+        return self._cache.view.revision != before
+
     def nodes(self) -> Sequence[SwarmNodeWithStatus]:
         """Return all nodes of the swarm, sorted by name. Raises Unavailable if this node is not a manager."""
         cache = self.require_manager()

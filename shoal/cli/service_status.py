@@ -16,10 +16,11 @@ def fetch_services(managers: Sequence[EngineClient]) -> list[dict[str, Any]]:
     """Return the services sorted by name, from the first manager that responds."""
     for engine in managers:
         try:
-            found = engine.request_json("GET", "/services?status=true")
-            tasks = engine.request_json("GET", f"/tasks?filters={_RUNNING}") if found else []
+            found = engine.request_json("GET", "/services?status=true&stale=1")
+            tasks = engine.request_json("GET", f"/tasks?filters={_RUNNING}&stale=1") if found else []
             names = {
-                node["ID"]: node["Description"]["Hostname"] for node in engine.request_json("GET", "/nodes")
+                node["ID"]: node["Description"]["Hostname"]
+                for node in engine.request_json("GET", "/nodes?stale=1")
             }
         except EngineApiError:
             continue

@@ -42,8 +42,9 @@ class SimulatedEngineApiProxy:
     async def handle_request(self, request: Request) -> Answer:
         client = _DockerClientRelay(self._driver)
         headers = {name: value for name, value in request.headers.items() if name not in SECRET_HEADERS}
+        method, path, query, body = request.method, request.path, request.query, request.body
         self._driver.apply_and_record_input(
-            Ask(client.number, self._node, request.method, request.path, request.query, headers, request.body)
+            Ask(client.number, self._node, method, path, query, headers, body, waits_for_store=True)
         )
         head = await client.outputs.get()
         if isinstance(head, StreamingResponse):

@@ -53,6 +53,8 @@ class Ask(msgspec.Struct, frozen=True, tag=True):
     query: Mapping[str, str]
     headers: Mapping[str, str]
     body: bytes
+    waits_for_store: bool = False
+    """False in the recordings of releases up to 0.8.0, whose hosts answered from the view that they had."""
 
 
 class Send(msgspec.Struct, frozen=True, tag=True):

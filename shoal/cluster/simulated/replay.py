@@ -149,7 +149,7 @@ class _ReplayAttempt:
         if simulation.world.hosts[ask.node].agent is None:
             return ask
         response = simulation.run_coroutine(
-            simulation.world.request(ask.node, "GET", ask.path.removesuffix("/update"))
+            simulation.world.request(ask.node, "GET", f"{ask.path.removesuffix('/update')}?stale=1")
         )
         version = msgspec.json.decode(response.body).get("Version", {}).get("Index", 0)
         return replace(ask, query={**ask.query, "version": str(version)})

@@ -26,6 +26,7 @@ from shoal.cluster.simulated.exchange import (
     TimeAdvanceUrgency,
     http_status_of,
 )
+from shoal.node.api.current_view import STALE
 from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.edge.grpc.messages import injection
 from shoal.node.errors import Conflict, Failed, Unavailable
@@ -241,7 +242,8 @@ class Simulation:
         if agent is None:
             self.outputs.append((ask.client, StreamControlSignal.END))
             return
-        request = Request(ask.method, ask.path, ask.query, ask.headers, ask.body)
+        query = ask.query if ask.waits_for_store else {**ask.query, STALE: "1"}
+        request = Request(ask.method, ask.path, query, ask.headers, ask.body)
         exchange = ClientRequestHandler(agent, request, partial(self._on_output, ask))
         task = self.world.start_task_on_node(ask.node, exchange.serve_request())
         self.exchanges[ask.client] = exchange, task, self.elapsed_virtual_seconds

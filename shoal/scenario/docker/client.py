@@ -85,7 +85,7 @@ class DockerClient(ContainerCommandRunner):
         A failed lookup is retried with `scope=swarm`, because a worker node otherwise hides the overlay
         networks that it does not use.
         """
-        for query in ("", "?scope=swarm"):
+        for query in ("?stale=1", "?scope=swarm&stale=1"):
             if (await self._testbed.request(node, "GET", f"/networks/{quote(name)}{query}")).code == 200:
                 return True
         return False

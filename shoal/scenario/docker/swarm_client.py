@@ -22,7 +22,7 @@ ANSWER_S = 2.0
 OUTDATED = "update out of sequence"
 """SwarmKit's error for a version conflict: the service or node changed between read and write."""
 TRIES = 10
-EXISTS = 409
+NOT_FOUND, EXISTS = 404, 409
 
 
 class SwarmClient:
@@ -92,7 +92,7 @@ class SwarmClient:
             f"/tasks?filters={_encode_filters(**of_service, **{'_up-to-date': {'true': True}})}",
             "/nodes",
         )
-        answers = [await self._testbed.request(manager, "GET", path) for path in paths]
+        answers = [await self._read(manager, path) for path in paths]
         if not all(ok(answer) for answer in answers):
             raise StepFailed(
                 f"there is no service {service}, or {manager} does not answer",
@@ -102,6 +102,9 @@ class SwarmClient:
         for listed in services:
             if listed["Spec"]["Name"] == service:
                 return service_state(listed, tasks, up_to_date, nodes)
+        if (current := await self._read(manager, f"/services/{quote(service)}")).code != NOT_FOUND:
+            reason = "has not heard of it yet" if ok(current) else "cannot reach the store"
+            raise StepFailed(f"service {service}: {manager} {reason}", FailureFacts("service not readable"))
         raise StepFailed(f"there is no service {service}", FailureFacts("no service"))
 
     async def require_converged(self, service: str) -> None:
@@ -110,12 +113,17 @@ class SwarmClient:
         if not state.is_converged:
             raise StepFailed(str(state), FailureFacts("not converged"))
 
+    async def _read(self, node: str, path: str) -> Outcome:
+        """Read from a manager's own view, which needs no store. Only if that finds nothing, ask again."""
+        outcome = await self._testbed.request(node, "GET", f"{path}{'&' if '?' in path else '?'}stale=1")
+        return await self._testbed.request(node, "GET", path) if outcome.code == NOT_FOUND else outcome
+
     async def _find_manager(self) -> str:
         """Return the name of a swarm manager that responds. If none does, fall back to the first node."""
         for node in self._living:
             try:
                 async with timeouts.timeout(ANSWER_S):
-                    if ok(await self._testbed.request(node, "GET", "/swarm")):
+                    if ok(await self._read(node, "/swarm")):
                         return node
             except TimeoutError:
                 continue
@@ -126,7 +134,7 @@ class SwarmClient:
     ) -> Outcome:
         """Read, modify and write the spec of a service or node. Retry on a version conflict."""
         for _ in range(TRIES):
-            outcome = await self._testbed.request(manager, "GET", path)
+            outcome = await self._read(manager, path)
             if not ok(outcome):
                 return outcome
             current = json.loads(outcome.text)

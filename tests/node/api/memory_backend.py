@@ -58,6 +58,12 @@ class MemorySwarm:
     async def confirm_quorum_by_probing(self) -> None:
         """It is the only manager."""
 
+    async def prepare_read_of_manager(self, *, needs_quorum: bool) -> None:
+        """It has no store."""
+
+    async def catch_up_with_store(self) -> bool:
+        return False
+
     def require_manager(self) -> StoreCache:
         """An empty store: tests/node/services has a whole swarm."""
         self.nodes()
