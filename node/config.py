@@ -197,7 +197,7 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     insecure_registries: Annotated[tuple[str, ...], MachineEffect.OPENS_ACCESS] = ()
     """host:port of registries that may use plain HTTP, as those at localhost may (dockerd's option)."""
     layer_store: Annotated[Path | None, MachineEffect.WRITES_FILES] = None
-    """The directory with the layers of images; by default ~/.cache/shoal/layers."""
+    """The directory with the layers of images; by default _images, beside the clusters."""
     log_file: Annotated[Path | None, MachineEffect.WRITES_FILES] = None
     """The log file; by default node.log in the directory. /dev/stdout: for `docker logs`."""
     log_format: str = "text"

@@ -48,6 +48,8 @@ from .http.join_client import ensure_joined
 from .http.plugin_client import HttpPluginClient
 from .http.remote_mounts import MissingMountGuard
 from .images.content import DiskImageStorage
+from .images.earlier_stores import take_over_cached_layers, take_over_cached_packages
+from .images.places import built_in_images_folder
 from .link_queues import open_link_queues
 from .oci.host_files import EmulatedHostFileProvider
 from .oci.runtime import CrunRuntime
@@ -193,7 +195,7 @@ async def _start_node_components(
     journals = ContainerOutputJournalWriter(config.directory)
     parts.callback(journals.close)
     runtime = _make_runtime(config, telemetry)
-    runtime.is_durable = supervision.is_durable
+    await _prepare_storage(config, runtime, is_durable=supervision.is_durable)
     parts.push_async_callback(runtime.close)
     machine, listeners = os.uname().machine, _make_port_publisher(config, telemetry)
     deps = NodeIoDependencies(
@@ -338,6 +340,15 @@ def _make_runtime(config: NodeConfig, telemetry: Telemetry) -> CrunRuntime:
     if _has_unauthenticated_tcp_api(config):
         runtime.mark_unavailable(OPEN_TO_ALL)
     return runtime
+
+
+async def _prepare_storage(config: NodeConfig, runtime: CrunRuntime, *, is_durable: bool) -> None:
+    """Make the files of a node's images independent of the cache. Raises NodeError and OSError."""
+    runtime.is_durable = is_durable
+    await take_over_cached_layers(config)
+    if is_durable:  # a single run builds them in the cache, where later runs find them
+        await asyncio.to_thread(take_over_cached_packages, config)
+        runtime.trees.keep_built_in_images_in(built_in_images_folder(config))
 
 
 def _enable_diagnostic_events(agent: Agent) -> None:

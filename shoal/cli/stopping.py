@@ -13,7 +13,7 @@ from shoal.advice.suggestions import suggested_command
 from shoal.cli.in_container import compose_hosts
 from shoal.cli.output import print_next_step
 from shoal.cluster import lifecycle
-from shoal.cluster.directories import existing_cluster_directories, home, is_volatile
+from shoal.cluster.directories import existing_cluster_directories, home, is_cleaned_by_age, is_volatile
 from shoal.cluster.record import RECORDING, Cluster, ClusterError, cluster_directory_path, stopped_advice
 from shoal.cluster.simulated.recording import RECORDING_BYTES_MAX
 from shoal.cluster.stored_data import volume_names
@@ -59,6 +59,12 @@ def warn_about_folders(names: Iterable[str]) -> None:
                     f"Commands reach it with SHOAL_HOME={shlex.quote(str(directory.parent))}.",
                     err=True,
                 )
+            if is_cleaned_by_age(directory):
+                click.echo(
+                    f"Warning: your system may delete the old files of cluster {name}, because it lies in "
+                    f'{directory.parent}. Copy what you need with "docker cp", and set SHOAL_HOME.',
+                    err=True,
+                )
             if is_volatile(directory):
                 remedy = (
                     f'Copy what you need with "docker cp": a new cluster goes to {home(name)}, which lasts'
@@ -80,7 +86,7 @@ def describe_deletion(name: str) -> str:
         text += f"\nThe volumes were: {', '.join(volumes[:VOLUMES_SHOWN_MAX])}"
     if len(volumes) > VOLUMES_SHOWN_MAX:
         text += f", and {len(volumes) - VOLUMES_SHOWN_MAX} more"
-    return f"{text}\nIts images are gone too, but their layers stay in the cache."
+    return f"{text}\nIts images are gone too, but their layers stay for later clusters."
 
 
 def suggest_unsetting_docker_host(name: str) -> None:

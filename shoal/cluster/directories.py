@@ -2,7 +2,7 @@
 
 All clusters lie in $SHOAL_HOME, or else in ~/.local/state/shoal. Only if that path is too long for unix
 sockets, or does not outlast a logout, are there several folders. Then each name is looked up in all of them,
-and a new cluster goes to a folder that lasts.
+and a new cluster goes to a folder that lasts. If there is none, single runs use /var/tmp.
 """
 
 from __future__ import annotations
@@ -55,6 +55,21 @@ def is_volatile(path: Path) -> bool:
     folders = (Path(os.path.realpath(folder)) for folder in _volatile_folders())
     # Without a login manager, people set XDG_RUNTIME_DIR to their home directory, which nothing empties.
     return any(real.is_relative_to(folder) and not user_home.is_relative_to(folder) for folder in folders)
+
+
+def is_cleaned_by_age(directory: Path) -> bool:
+    """Return whether a cluster's directory lies in /var/tmp, without the user's having chosen that."""
+    return not os.environ.get("SHOAL_HOME") and directory.parent == _own_folder_in("/var/tmp")  # noqa: S108
+
+
+def check_new_cluster_lasts(name: str) -> None:
+    """Raise ClusterError if a new cluster would lie in /var/tmp, whose old files many systems delete."""
+    if is_cleaned_by_age(home(name) / name):
+        room = SOCKET_PATH_BYTES_MAX - len(f"/{name}/node-{NODES_MAX}/docker.sock")
+        raise ClusterError(
+            f'cluster "{name}" has no lasting place, as your home has too long a path for its sockets: '
+            f"set SHOAL_HOME to a folder whose path has at most {room} bytes, or choose a shorter --name"
+        )
 
 
 def _searched_folders() -> list[Path]:

@@ -16,6 +16,7 @@ from shoal.advice.suggestions import suggested_command
 from shoal.cluster import earlier_releases, stored_data, stored_options
 from shoal.cluster.address_blocks import reserve_address_block, reserve_block_to_resume
 from shoal.cluster.deletion import delete_cluster_directory
+from shoal.cluster.directories import check_new_cluster_lasts
 from shoal.cluster.layout import (
     ClusterOptions,
     build_cluster_record,
@@ -52,7 +53,7 @@ SIMULATED_SUPERVISOR = "shoal.cluster.simulated.supervisor"
 def start(options: ClusterOptions, progress: Progress) -> Cluster:
     """Create a live cluster, and wait until all nodes are ready. Raises ClusterError."""
     _delete_abandoned_temporary_clusters()
-    with claim_new_cluster(options.name):
+    with claim_new_cluster(options.name, is_temporary=options.temporary):
         claimed = reserve_address_block(options.block, name=options.name, last=options.temporary)
         with claimed.held:
             cluster = build_cluster_record(options, claimed.block)
@@ -62,15 +63,17 @@ def start(options: ClusterOptions, progress: Progress) -> Cluster:
 
 
 @contextmanager
-def claim_new_cluster(name: str) -> Iterator[None]:
+def claim_new_cluster(name: str, *, is_temporary: bool = False) -> Iterator[None]:
     """Provide the directory in which the `with` block starts a new cluster, and clean up if the block fails.
 
-    Raises ClusterError if the name belongs to a running or stopped cluster.
+    Raises ClusterError if the name belongs to a running or stopped cluster, or if its files would not last.
     """
     record = home(name) / name / "cluster.json"
     while True:
         with claim_cluster_name(name):
             check_name_is_free(name)
+            if not is_temporary:
+                check_new_cluster_lasts(name)
             # These are the files of a first start that was killed, or of a temporary cluster.
             if record.exists() or cluster_directory_path(name) != record.parent:
                 _delete_claimed(name)

@@ -81,9 +81,10 @@ def delete_unused_cache_entries(cache: Path, names: str = "*", days: float = UNU
     """Delete the cache entries that match the glob ``names`` and were not used for ``days`` days.
 
     An entry gets a new name when one of its inputs changes, so outdated entries would otherwise pile up.
+    Packages keep their names, and stay: a cluster that has rested may be unable to download them again.
     """
     for lock in cache.glob(f"{names}.lock"):
-        if lock.stat().st_mtime < time.time() - days * 24 * 3600:
+        if not lock.name.startswith("package-") and lock.stat().st_mtime < time.time() - days * 24 * 3600:
             shutil.rmtree(lock.with_suffix(""), ignore_errors=True)
             lock.unlink()
 

@@ -45,6 +45,8 @@ class DebianPackageCache:
 
     cache: Path
     downloads: bool = True
+    shared: Path | None = None
+    """The user's cache, if ``cache`` belongs to a cluster's state. Packages are then copied from there."""
 
     def ensure_unpacked(self, names: Sequence[str]) -> Path:
         """Return a cached directory with the files of these Debian packages and their missing dependencies.
@@ -53,6 +55,9 @@ class DebianPackageCache:
         downloaded.
         """
         folder = self.cache / f"package-{'+'.join(names)}"
+        if self.shared is not None and not folder.is_dir():
+            source = DebianPackageCache(self.shared, self.downloads).ensure_unpacked(names)
+            return build_folder_once(folder, lambda new: _copy_package(source, new))
         if not (self.downloads or folder.is_dir()):
             raise Unavailable("the internet is turned off")
         return build_folder_once(folder, lambda new: _unpack_with_dependencies(names, new))
@@ -89,15 +94,18 @@ def find_busybox(packages: DebianPackageCache) -> ProgramLocation:
     return find_or_download_program("busybox", "busybox-static", packages)
 
 
-def find_init_program(cache: Path, *, downloads: bool = True) -> Path:
+def find_init_program(cache: Path, *, downloads: bool = True, shared: Path | None = None) -> Path:
     """Find the init program for `--init`, which forwards signals and reaps orphans.
 
     It is statically linked, so it runs in every image. Raises Unavailable.
     """
     found = find_installed_program("docker-init") or find_installed_program("tini-static")
-    return (
-        found or find_or_download_program("catatonit", "catatonit", DebianPackageCache(cache, downloads))
-    ).path
+    packages = DebianPackageCache(cache, downloads, shared)
+    return (found or find_or_download_program("catatonit", "catatonit", packages)).path
+
+
+def _copy_package(source: Path, folder: Path) -> None:
+    shutil.copytree(source, folder, symlinks=True, dirs_exist_ok=True)
 
 
 def _unpack_with_dependencies(packages: Sequence[str], folder: Path) -> None:

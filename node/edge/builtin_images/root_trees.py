@@ -85,6 +85,17 @@ class RootFileSystemProvider:
         """Returns the directory of a layer. DiskImageStorage (../images/content.py) sets it."""
         self.downloads = True
         """Whether apt may download a missing program. A node without the internet turns it off."""
+        self._shared: Path | None = None
+
+    def keep_built_in_images_in(self, folder: Path) -> None:
+        """Build the images in ``folder``, and copy their packages there, so that they outlast the cache."""
+        self._cache, self._shared = folder, self._cache
+
+    async def init_program(self) -> Path:
+        """Return the program for `docker run --init`. Raises Unavailable."""
+        return await asyncio.to_thread(
+            find_init_program, self._cache, downloads=self.downloads, shared=self._shared
+        )
 
     async def for_image_files(self, files: ImageBaseAndLayers) -> MountableRootFileSystem:
         """Return the layers and bind mounts that make up an image's root file system.
@@ -94,7 +105,8 @@ class RootFileSystemProvider:
         base = catalogue.find_built_in_image(files.base)
         below = MountableRootFileSystem((), ())
         if base:
-            below = await builtin_root_file_system(base, self._cache, self._python, downloads=self.downloads)
+            packages = DebianPackageCache(self._cache, self.downloads, self._shared)
+            below = await asyncio.to_thread(_build_root_file_system, base, packages, self._python)
         # overlayfs rejects a directory given twice. Of two equal layers, the upper one hides the other.
         own = [self.find_layer(layer) for layer in dict.fromkeys(reversed(files.layers))]
         if not all(folder.is_dir() for folder in own):

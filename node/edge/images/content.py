@@ -28,14 +28,13 @@ from ...model.ids import short
 from ...model.image import ImageRecord, Layer
 from ...model.reference import DOCKER_HUB, ImageReference, is_loopback
 from ...runtime.catalogue import image_of_container
-from ..builtin_images.root_trees import IMAGES_CACHE
-from ..keeper import user_ids
 from ..keeper.requests import FileRequestHandlers
 from ..oci.runtime import CrunRuntime
 from ..oci.seccomp import GO_ARCHITECTURES
 from . import archives, retries, web
 from .build_files import DiskBuildFileManager
 from .old_layers import discard_old_layers
+from .places import layer_store_root
 from .pull import pull
 from .push import push
 from .registry import RegistryClient
@@ -44,17 +43,6 @@ from .workspace import DISK_FULL, ImageOperationWorkspace
 
 DOCKER_HUB_ADDRESS = "https://registry-1.docker.io"
 NO_INTERNET = "this cluster was started with --no-internet or SHOAL_NODE_INTERNET=false"
-
-
-def _layer_store_for_node(config: NodeConfig) -> LayerStore:
-    # Files are owned by the subordinate ids of containers' users, so each id range needs its own store.
-    name = f"ids-{user_ids.find().users[-1][1]}"
-    stores = config.layer_store or IMAGES_CACHE.with_name("layers")
-    # Earlier releases ignored XDG_CACHE_HOME, and the images of a stored node still need their layers.
-    earlier = Path.home() / ".cache/shoal/layers"
-    if not config.layer_store and not (stores / name).is_dir() and os.access(earlier / name, os.W_OK):
-        stores = earlier
-    return LayerStore(stores.resolve() / name, config.directory)
 
 
 class DiskImageStorage:
@@ -77,7 +65,7 @@ class DiskImageStorage:
         """Checks that an image may be used. It is set only for requests that come from a container."""
         self.cache_prefix = f"limited:{config.directory.absolute()}:" if check else ""
         self._config = config
-        self._store = store or _layer_store_for_node(config)
+        self._store = store or LayerStore(layer_store_root(config), config.directory)
         runtime.trees.find_layer = lambda identity: self._store.folder_for_digest("layer", identity) / "files"
 
     def restricted_for_container(self, check: Callable[[ImageRecord], None]) -> DiskImageStorage:

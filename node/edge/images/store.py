@@ -154,14 +154,23 @@ class LayerStore:
 
     def retain_layers(self, layers: Collection[str]) -> None:
         """Record which image layers this emulated host uses, so that no cleanup deletes them."""
-        if _read_layer_list(self._own_list) != set(layers):
+        if self.own_layers() != set(layers):
             listed = LAYERS.version_line + "\n".join(sorted(layers))
             durable_files.replace_file(self._own_list, listed.encode())
-        link = self.root / "hosts" / digest_of(bytes(self._own_list))[-16:]
+        link = self.link_to_own_list
         if layers and not link.is_symlink():
             self.create_directories()
             link.symlink_to(self._own_list)
             durable_files.sync(link.parent)
+
+    def own_layers(self) -> set[str]:
+        """Return the digests of the image layers that this emulated host uses."""
+        return _read_layer_list(self._own_list)
+
+    @property
+    def link_to_own_list(self) -> Path:
+        """The symlink through which the other hosts find the layers that this host uses."""
+        return self.root / "hosts" / digest_of(bytes(self._own_list))[-16:]
 
     def needed_layers(self) -> set[str]:
         """Return the digests of the image layers that at least one emulated host still uses."""

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import io
 import os
+import shutil
+import subprocess
 
 from . import archives, own_id
 from .archives import ContainerRootfsSpec
@@ -55,6 +57,25 @@ class LayerRequestHandlers:
     ) -> None:
         """Copy a layer for such containers."""
         self._programs.run_in_child(lambda: own_id.copy_shifted(layer, copy, own_id.OwnId(*own)), reply)
+
+    def link_or_copy(self, reply: ReplySender[None], layer: str, copy: str) -> None:
+        """Copy a layer with its owners, as hard links if both lie on one file system."""
+
+        def work() -> None:
+            for options in ("-al", "-a"):
+                done = subprocess.run(
+                    ["cp", options, "--", layer, copy],
+                    capture_output=True,
+                    text=True,
+                    errors="replace",
+                    check=False,
+                )
+                if not done.returncode:
+                    return
+                shutil.rmtree(copy, ignore_errors=True)
+            raise OSError(done.stderr.partition("\n")[0])
+
+        self._programs.run_in_child(work, reply)
 
     def select_files(
         self,

@@ -38,7 +38,6 @@ from ...runtime.catalogue import Image, image_of_container
 from ...runtime.runtime import Limit, MachineLimitation, MemoryOnlyFile, ProgramSpec
 from ...stack.sandbox import Sandbox
 from ...tasks import start_task
-from ..builtin_images.programs import find_init_program
 from ..builtin_images.root_trees import MountableRootFileSystem, RootFileSystemProvider
 from ..keeper.clocks import kernel_supports_clock_faults
 from ..keeper.mounts import MountRequestHandlers, MountSource
@@ -89,7 +88,7 @@ class CrunRuntime:
         self._no_fast_path = no_fast_path
         self._crashed = crashed
         self._directory = directory
-        self._cache, self._python = cache, python
+        self._python = python
         self.trees = RootFileSystemProvider(cache, python)
         self._keeper: KeeperClient | None = None
         self._machine = replace(MachineProperties.current(), controllers=tuple(expected_cgroup_controllers()))
@@ -338,7 +337,7 @@ class CrunRuntime:
             await keeper.run_request(FileRequestHandlers.write_private, name=directory.name, private=private)
         init = None
         if host.get("Init"):
-            init = await asyncio.to_thread(find_init_program, self._cache, downloads=self.trees.downloads)
+            init = await self.trees.init_program()
         return bundle.OciConfigInputs(
             machine=self._machine, tree=tree, directory=directory, user=user, init=init, own_id=own_id
         )

@@ -1,7 +1,11 @@
-"""Keeps all stores of a cluster on one etcd binary, which changes only when the cluster resumes."""
+"""Keeps all stores of a cluster on one etcd binary, which changes only when the cluster resumes.
+
+A binary that Shoal has downloaded is linked into the cluster's directory, because the cache may be emptied.
+"""
 
 from __future__ import annotations
 
+import shutil
 from pathlib import Path
 
 from shoal.advice.suggestions import suggested_command
@@ -10,6 +14,39 @@ from shoal.cluster.live import etcd_binary
 from shoal.cluster.live.etcd_binary import EtcdFailed
 from shoal.cluster.live.versions import ProgramVersionUnknown, format_version, read_program_version
 from shoal.cluster.record import Cluster, ClusterError, EtcdProgram
+from shoal.machine import durable_files
+
+KEPT = "programs/etcd"
+
+
+def keep_downloaded_etcd(cluster: Cluster) -> None:
+    """Keep the cache's etcd for a later `docker swarm init`, if there is one. Raises EtcdFailed."""
+    downloaded = etcd_binary.DOWNLOAD.unpack_folder / etcd_binary.DOWNLOAD.file
+    if downloaded.is_file() and not (cluster.directory / KEPT).exists():
+        _lasting_path(cluster, downloaded)
+
+
+def _lasting_path(cluster: Cluster, binary: Path) -> Path:
+    """Return a path of this binary that is not in the cache. Raises EtcdFailed."""
+    binary, kept = binary.resolve(), cluster.directory.resolve() / KEPT
+    if cluster.is_temporary or not binary.is_relative_to(etcd_binary.DOWNLOAD.unpack_folder.parent.resolve()):
+        return binary
+    draft = kept.with_suffix(".new")
+    try:
+        if kept.exists() and kept.samefile(binary):
+            return kept
+        kept.parent.mkdir(mode=0o700, exist_ok=True)
+        draft.unlink(missing_ok=True)
+        try:
+            draft.hardlink_to(binary)
+        except OSError:  # the cache lies on another file system
+            shutil.copy(binary, draft)
+            durable_files.sync(draft)
+        draft.replace(kept)
+        durable_files.sync(kept.parent)
+    except OSError as error:
+        raise EtcdFailed(f"{binary} cannot be copied to {kept}: {error.strerror}") from None
+    return kept
 
 
 def etcd_binary_of_cluster(cluster: Cluster) -> Path:
@@ -19,9 +56,10 @@ def etcd_binary_of_cluster(cluster: Cluster) -> Path:
     """
     program = cluster.etcd_program
     if program is None:
-        choice = etcd_binary.choose_etcd_binary(downloads=False)  # a supervisor must not wait for apt
-        cluster.etcd_program = EtcdProgram(choice.path.resolve(), choice.version)
-        return choice.path
+        kept = EtcdProgram(cluster.directory / KEPT, ())
+        choice = etcd_binary.choose_etcd_binary(last=kept, downloads=False)  # it must not wait for apt
+        cluster.etcd_program = EtcdProgram(_lasting_path(cluster, choice.path), choice.version)
+        return cluster.etcd_program.path
     try:
         version = read_program_version(program.path)
         if version == program.version:
@@ -47,9 +85,9 @@ def choose_etcd_to_resume(cluster: Cluster) -> tuple[EtcdProgram | None, str]:
     try:
         choice = etcd_binary.choose_etcd_binary(*data, last=last, downloads=cluster.nodes[0].config.internet)
         written = max(etcd_binary.written_minor_versions(data), default=())
+        chosen = EtcdProgram(_lasting_path(cluster, choice.path), choice.version)
     except EtcdFailed as error:
         raise ClusterError(str(error)) from None
-    chosen = EtcdProgram(choice.path.resolve(), choice.version)
     if last is not None and last.version == chosen.version:
         return chosen, ""
     before = "the Shoal that ran it last has not noted its version"

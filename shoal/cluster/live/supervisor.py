@@ -30,6 +30,7 @@ from shoal.cluster.command import GRACE_S_MAX, Command
 from shoal.cluster.deletion import delete_cluster_directory
 from shoal.cluster.layout import add_node_entries
 from shoal.cluster.live import node_processes
+from shoal.cluster.live.cluster_etcd import keep_downloaded_etcd
 from shoal.cluster.live.etcd import EtcdFailed
 from shoal.cluster.live.lease_expiry import DeadNodeLeaseRevoker
 from shoal.cluster.live.services import ClusterServices
@@ -101,6 +102,8 @@ class LiveClusterSupervisor:
         if self.store is not None:
             self.store.start()
             self.changes.signal_cluster_state_changed(cluster)
+        elif cluster.etcd_program is None:
+            keep_downloaded_etcd(cluster)
         self.services.swarm_stores.resume()
         import shoal.node.edge.process  # noqa: F401 - imported once, before the nodes are forked
         from shoal.cluster.live.last_run import end_last_run

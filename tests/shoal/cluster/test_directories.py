@@ -12,7 +12,7 @@ from shoal.cli.commands import down, stop
 from shoal.cluster import directories, lifecycle
 from shoal.cluster.directories import cluster_directory_path, cluster_names
 from shoal.cluster.layout import ClusterOptions, build_node_entries
-from shoal.cluster.record import Cluster
+from shoal.cluster.record import Cluster, ClusterError
 
 
 @pytest.fixture
@@ -52,6 +52,17 @@ def test_a_new_cluster_has_room_for_its_sockets(home_length, name, folder, top, 
     assert len(f"{directory}/node-50/docker.sock") <= 107
     stopped_cluster(directory)
     assert cluster_names() == [name]
+
+
+def test_only_a_single_run_goes_to_var_tmp(top, monkeypatch):
+    monkeypatch.setenv("HOME", f"{top}/".ljust(73, "h"))
+    with lifecycle.claim_new_cluster("default", is_temporary=True):
+        pass
+    refused = pytest.raises(ClusterError, match="set SHOAL_HOME to a folder whose path has at most 79 bytes")
+    with refused, lifecycle.claim_new_cluster("default"):
+        pass
+    stopped_cluster(top / "var/tmp/default")
+    assert "may delete the old files" in CliRunner().invoke(stop.command, ["--all"]).output
 
 
 @pytest.mark.parametrize("former", ["run/shoal", "tmp"])

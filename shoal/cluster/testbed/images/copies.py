@@ -12,11 +12,13 @@ from typing import IO
 
 import msgspec
 
+from shoal.advice.suggestions import DEFAULT_CLUSTER
+from shoal.cluster.directories import home
 from shoal.cluster.testbed.images.hosts import HostImages, ImageTransferFailed
 from shoal.cluster.testbed.images.local_engines import LocalEngineError, LocalImage
 from shoal.decoding import prepared
-from shoal.machine.cache import cache_folder
 from shoal.node.config import ENVIRONMENT_PREFIX
+from shoal.node.edge.images.places import FOLDER
 from shoal.node.edge.images.store import LayerStore
 from shoal.node.model.image import DOCUMENT_BYTES_MAX, ImageRecord, digest_of
 from shoal.node.runtime import catalogue
@@ -28,7 +30,7 @@ class _ManifestEntry(msgspec.Struct, rename="pascal"):
 
 def layer_stores_folder() -> Path:
     """Return the folder that has the user's layer stores."""
-    return Path(os.environ.get(f"{ENVIRONMENT_PREFIX}LAYER_STORE") or cache_folder() / "layers")
+    return Path(os.environ.get(f"{ENVIRONMENT_PREFIX}LAYER_STORE") or home(DEFAULT_CLUSTER) / FOLDER)
 
 
 class ImageCopier:
