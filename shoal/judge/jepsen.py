@@ -27,6 +27,7 @@ from typing import Any, TypeGuard, get_args
 import msgspec
 
 from shoal.judge import edn
+from shoal.judge.event_count import find_event_after
 from shoal.judge.history import OPERATIONS_MAX, Operation, Outcome, Phase
 from shoal.judge.transactions import answer_matches_request
 from shoal.judge.values import with_distinct_booleans
@@ -71,6 +72,8 @@ def parse(text: str, name: str, functions: Mapping[str, str]) -> list[Operation]
     ``functions`` maps each allowed operation, such as "read", to the form of its value: "any", "list",
     "number" or "pair". The entry "txn" instead gives the name of a transaction's write step: "w" or "append".
     """
+    if (place := find_event_after(text, _first_event(text)[0], EVENTS_MAX)) is not None:
+        raise _too_many_events(text, name, place)
     events = [
         (place, event) for place, event in _parse_events(text, name) if event.get("process") != "nemesis"
     ]
@@ -160,11 +163,21 @@ def _line_at(text: str, place: int) -> int:
     return text.count("\n", 0, place) + 1
 
 
-def _parse_events(text: str, name: str) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Parse a Jepsen history, and yield (character offset, event) for each event."""
+def _too_many_events(text: str, name: str, place: int) -> BadHistory:
+    return BadHistory(f"{name}:{_line_at(text, place)}: a history has at most {EVENTS_MAX:,} events")
+
+
+def _first_event(text: str) -> tuple[int, str]:
+    """Return the offset of the first event, and the bracket that ends the array; "" if there is no array."""
     place = _skip_space(text, 0)
     if closer := _ARRAY_ENDS.get(text[place : place + 1], ""):
         place = _skip_space(text, place + 1)
+    return place, closer
+
+
+def _parse_events(text: str, name: str) -> Iterator[tuple[int, dict[str, Any]]]:
+    """Parse a Jepsen history, and yield (character offset, event) for each event."""
+    place, closer = _first_event(text)
     is_edn = bool(_EDN_EVENT.match(text, place))
     decode = edn.decode if is_edn else json.JSONDecoder().raw_decode
     for count in itertools.count():
@@ -185,7 +198,7 @@ def _parse_events(text: str, name: str) -> Iterator[tuple[int, dict[str, Any]]]:
                 f"{name}:{_line_at(text, place)}: an event is an object with process, type and value"
             )
         if count >= EVENTS_MAX:
-            raise BadHistory(f"{name}:{_line_at(text, place)}: a history has at most {EVENTS_MAX:,} events")
+            raise _too_many_events(text, name, place)
         yield place, event
         place = _skip_space(text, after)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator
 from dataclasses import replace
+from pathlib import Path
 
 from shoal.cluster.simulated.driver import SimulationDriver
 from shoal.cluster.simulated.exchange import (
@@ -13,7 +14,7 @@ from shoal.cluster.simulated.exchange import (
     StreamControlSignal,
     response_shows_converging_service,
 )
-from shoal.cluster.simulated.recording import Ask, Leave, Read, Send
+from shoal.cluster.simulated.recording import RECORDING_BYTES_MAX, Ask, Leave, Read, Send, has_room_for
 from shoal.node.api.http import (
     Answer,
     HijackResponse,
@@ -24,6 +25,10 @@ from shoal.node.api.http import (
     json_response,
 )
 
+FULL = (
+    f"a simulated cluster takes at most {RECORDING_BYTES_MAX >> 20} MiB of requests, so nothing was changed: "
+    "rewind it, or start a new one"
+)
 SECRET_HEADERS = ("x-registry-auth", "x-registry-config")
 """Headers with `docker login` credentials. Simulated nodes need none, and they must not be recorded."""
 
@@ -31,9 +36,10 @@ SECRET_HEADERS = ("x-registry-auth", "x-registry-config")
 class SimulatedEngineApiProxy:
     """An Application (node/edge/http/engine_server.py) that forwards requests to a simulated node."""
 
-    def __init__(self, driver: SimulationDriver, node: str) -> None:
+    def __init__(self, driver: SimulationDriver, node: str, recording: Path) -> None:
         self._driver = driver
         self._node = node
+        self._recording = recording
 
     def streams_request_body(self, request: Request) -> bool:
         """Always return False, because each request body must be read in full to be saved for replay."""
@@ -43,9 +49,11 @@ class SimulatedEngineApiProxy:
         client = _DockerClientRelay(self._driver)
         headers = {name: value for name, value in request.headers.items() if name not in SECRET_HEADERS}
         method, path, query, body = request.method, request.path, request.query, request.body
-        self._driver.apply_and_record_input(
-            Ask(client.number, self._node, method, path, query, headers, body, waits_for_store=True)
-        )
+        ask = Ask(client.number, self._node, method, path, query, headers, body, waits_for_store=True)
+        if not has_room_for(self._recording, ask):  # the cluster could not resume with it
+            client.close()
+            return json_response({"message": FULL}, 503)
+        self._driver.apply_and_record_input(ask)
         head = await client.outputs.get()
         if isinstance(head, StreamingResponse):
             return StreamingResponse(client.response_chunks(), head.headers, client.close)

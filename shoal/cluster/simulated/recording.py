@@ -18,6 +18,8 @@ from shoal.node.model.choices import Values
 from shoal.versions.stored_formats import FIRST, MARK, RECORDING, UnknownFormat
 
 RECORDING_BYTES_MAX = 64 << 20
+SPARE_BYTES = 1 << 20
+"""Requests leave this much of a recording free, for their results and for the marks of time."""
 FIRST_WITH_RESULTS = 3
 FIRST_WITH_UNREACHABLE_MEMBERS = 4
 
@@ -141,6 +143,11 @@ def append(path: Path, *entries: Timed) -> None:
     with path.open("ab") as file:
         if file.tell() < RECORDING_BYTES_MAX:
             file.write(msgspec.json.Encoder().encode_lines(entries))
+
+
+def has_room_for(path: Path, ask: Ask) -> bool:
+    """Return whether a recording can take a request, and still be replayed. Raises OSError."""
+    return path.stat().st_size + len(msgspec.json.encode(ask)) + SPARE_BYTES < RECORDING_BYTES_MAX
 
 
 def check_recording_format_version(path: Path) -> None:

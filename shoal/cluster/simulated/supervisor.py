@@ -152,7 +152,7 @@ class SimulatedClusterSupervisor:
             await self._engines[name].aclose()
         elif entry.state == "dead":
             api = WrongHostHintMiddleware(
-                self._cluster.name, name, SimulatedEngineApiProxy(self._driver, name)
+                self._cluster.name, name, SimulatedEngineApiProxy(self._driver, name, self._recording)
             )
             engine = HttpServer(api, config.socket_path)
             await engine.start()

@@ -16,7 +16,7 @@ from shoal.scenario.schema.model import (
     StartStep,
     fault_duration_of,
 )
-from shoal.scenario.schema.planned import planned_end_of
+from shoal.scenario.schema.planned import planned_ends_of
 from shoal.scenario.schema.step import FaultStep
 from shoal.scenario.schema.values import Seconds
 from shoal.scenario.schema.variant import ScenarioWithChangedFaults
@@ -28,8 +28,9 @@ def latest_fault_removal_times(scenario: Scenario) -> dict[int, float]:
     The deadline is the last moment at which the fault can be removed. That is the start of a kill or pause,
     and the scheduled end of any other fault.
     """
+    ends = planned_ends_of(scenario.timeline)
     return {
-        number: float(planned_end_of(scenario.timeline, number) if isinstance(step, FaultStep) else step.at)
+        number: float(ends[number] if isinstance(step, FaultStep) else step.at)
         for number, step in enumerate(scenario.timeline)
         if isinstance(step, KillStep) or (isinstance(step, (FaultStep, PauseStep)) and step.lasts)
     }

@@ -27,7 +27,7 @@ from shoal.scenario.faults.drawing import (
 from shoal.scenario.schema import model
 from shoal.scenario.schema.chaos_kinds import Pick, RecipeKind, ScenarioChaos
 from shoal.scenario.schema.fault_steps import PartitionStep
-from shoal.scenario.schema.planned import can_observe_successful_requests, planned_end_of
+from shoal.scenario.schema.planned import can_observe_successful_requests, planned_ends_of
 from shoal.scenario.schema.roles import is_role
 from shoal.scenario.schema.targets import number_of_targets_to_pick
 from shoal.scenario.schema.values import Seconds
@@ -199,8 +199,8 @@ class CommonRecipeFaultGenerator(FaultGenerator):
         """
         written = self._scenario.timeline
         is_in_fault = any(
-            step.at <= round_to_milliseconds(at) < planned_end_of(written, number)
-            for number, step in enumerate(written)
+            step.at <= round_to_milliseconds(at) < end
+            for step, end in zip(written, planned_ends_of(written), strict=True)
         )
         if can_observe_successful_requests(self._scenario) and not is_in_fault:
             within = Seconds(self._scenario.settle_s)

@@ -40,8 +40,9 @@ from shoal.scenario.files.yaml12 import (
     DEPTH_MAX,
     EXPANDED_BYTES_MAX,
     KEY_LENGTH_MAX,
-    NODES_MAX,
+    TOO_DEEP,
     Yaml12Loader,
+    YamlLimitExceeded,
     parse_scalar_node,
 )
 from shoal.scenario.ready.logins import mask_password
@@ -146,7 +147,7 @@ def read_text(path: Path) -> str:
     except OSError as error:
         raise ScenarioError(f"{path}: it cannot be read: {error.strerror}") from None
     if len(content) > FILE_BYTES_MAX:
-        raise ScenarioError(f"{path}: a scenario has at most {FILE_BYTES_MAX} bytes")
+        raise ScenarioError(f"{path}: a scenario has at most {FILE_BYTES_MAX} bytes (1 MiB)")
     try:
         return decode_text(content)
     except TextDecodeError as error:
@@ -202,9 +203,9 @@ def parse_yaml(text: str, name: str) -> tuple[Any, Positions]:
     try:
         root = yaml.compose(text, Loader=Yaml12Loader)
     except yaml.MarkedYAMLError as error:
-        where = (
-            _line_and_column_of_yaml_mark(error.problem_mark) if error.problem_mark is not None else (1, 1)
-        )
+        where = _line_and_column_of_yaml_mark(error.problem_mark) if error.problem_mark else (1, 1)
+        if isinstance(error, YamlLimitExceeded):
+            raise _make_error_at_position(name, where, str(error.problem)) from None
         raise _make_error_at_position(
             name, where, f"invalid YAML: {_whitespace_hint(text, where) or error.problem}"
         ) from None
@@ -252,11 +253,11 @@ def scenario_from_parsed_yaml(value: Any, positions: Positions, name: str, folde
 
 def _renumber_steps(positions: Positions, originals: list[int]) -> None:
     """Give each step the positions of the written step from which it comes."""
-    written = [(key, place) for key, place in positions.items() if key[:1] == ("timeline",) and key[1:]]
-    for key, _ in written:
-        del positions[key]
+    written: dict[object, Positions] = {}
+    for key in [key for key in positions if key[:1] == ("timeline",) and key[1:]]:
+        written.setdefault(key[1], {})[key[2:]] = positions.pop(key)
     for number, original in enumerate(originals):
-        positions |= {("timeline", number, *key[2:]): place for key, place in written if key[1] == original}
+        positions |= {("timeline", number, *key): place for key, place in written.get(original, {}).items()}
 
 
 def _with_default_step_ids(scenario: Scenario) -> Scenario:
@@ -302,16 +303,13 @@ class _YamlConverter:
     def __init__(self, name: str, positions: dict[Key, Position]) -> None:
         self._name = name
         self._positions = positions
-        self._count = self._bytes = 0
+        self._bytes = 0
 
     def convert_node(self, node: yaml.Node, key: Key) -> Any:
         """Convert a YAML node recursively into dicts, lists and scalars. Raises ScenarioError."""
-        self._count += 1
         where = self._positions.setdefault(key, _line_and_column_of_yaml_mark(node.start_mark))
-        if self._count > NODES_MAX or len(key) > DEPTH_MAX:
-            raise _make_error_at_position(
-                self._name, where, "the file has too many values, or they are nested too deep"
-            )
+        if len(key) > DEPTH_MAX:  # through aliases
+            raise _make_error_at_position(self._name, where, TOO_DEEP)
         if isinstance(node, yaml.MappingNode):
             return dict(self._convert_mapping_items(node, key))
         if isinstance(node, yaml.SequenceNode):

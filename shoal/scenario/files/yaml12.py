@@ -16,14 +16,20 @@ from typing import Any
 import yaml
 
 DEPTH_MAX = 20
-NODES_MAX = 20_000
-"""The number of values and keys in one file. What an alias repeats counts each time."""
+NODES_MAX = 1_000_000
+"""The number of values and keys in one file. What an alias repeats counts each time.
+
+A scenario that has no aliases reaches its limit of bytes first.
+"""
 EXPANDED_BYTES_MAX = 16 << 20
 """The size of all values and keys in one file, in UTF-8. What an alias repeats counts each time."""
-MERGED_MAX = 200_000
+MERGED_MAX = 1_000_000
 """The number of keys that all merges with `<<` in one file may look at."""
 NUMBER_LENGTH_MAX = 40
 KEY_LENGTH_MAX = 100
+
+TOO_DEEP = f"lists and mappings can be nested at most {DEPTH_MAX} deep"
+TOO_MANY = f"with its aliases expanded, a file has at most {NODES_MAX:,} keys and values"
 
 _TAG = "tag:yaml.org,2002:"
 _MERGE = f"{_TAG}merge"
@@ -41,8 +47,12 @@ _CORE = (
 """The implicit resolvers of the core schema and of `<<`: tag, pattern, and the possible first characters."""
 
 
+class YamlLimitExceeded(yaml.composer.ComposerError):
+    """A file is past a limit of Shoal, and may well be valid YAML."""
+
+
 class Yaml12Loader(yaml.SafeLoader):
-    """Parses YAML. Raises MarkedYAMLError if there are too many nodes, or if they are nested too deep."""
+    """Parses YAML. Raises YamlLimitExceeded if there are too many nodes, or if they are nested too deep."""
 
     yaml_implicit_resolvers = {}  # noqa: RUF012 - PyYAML's way
 
@@ -50,20 +60,28 @@ class Yaml12Loader(yaml.SafeLoader):
         super().__init__(text)
         self._depth = 0
         self._count = self._merged = 0
+        self._sizes: dict[yaml.Node, int] = {}
+        """The number of nodes in each finished list and mapping, with its aliases expanded."""
 
     def compose_node(self, parent: yaml.Node | None, index: Any) -> yaml.Node:
         """Parse the next YAML node, and raise an error if the document is too large or too deeply nested."""
         self._depth += 1
         self._count += 1
+        mark = self.peek_event().start_mark  # type: ignore[no-untyped-call]
         if self._depth > DEPTH_MAX or self._count > NODES_MAX:
-            reason = "there are too many values, or they are nested too deep"
-            mark = self.peek_event().start_mark  # type: ignore[no-untyped-call]
-            raise yaml.composer.ComposerError(None, None, reason, mark)
+            raise YamlLimitExceeded(None, None, TOO_DEEP if self._depth > DEPTH_MAX else TOO_MANY, mark)
         is_alias = self.check_event(yaml.AliasEvent)
         node = super().compose_node(parent, index)
+        assert node is not None, "there was an event"
         self._depth -= 1
-        if isinstance(node, yaml.MappingNode) and not is_alias:
-            self._merge_mappings(node)
+        if isinstance(node, yaml.CollectionNode) and not is_alias:
+            parts = node.value
+            if isinstance(node, yaml.MappingNode):
+                self._merge_mappings(node)
+                parts = [part for entry in node.value for part in entry]
+            self._sizes[node] = 1 + sum(self._sizes.get(part, 1) for part in parts)
+            if self._sizes[node] > NODES_MAX:
+                raise YamlLimitExceeded(None, None, TOO_MANY, mark)
         return node
 
     def _merge_mappings(self, node: yaml.MappingNode) -> None:
@@ -86,7 +104,8 @@ class Yaml12Loader(yaml.SafeLoader):
                 raise _error_at(key, "<< cannot merge a mapping that it is a part of")
             self._merged += len(entries) + len(source.value)
             if self._merged > MERGED_MAX:
-                raise _error_at(key, "there are too many values")
+                reason = f"the merges with << in a file can have at most {MERGED_MAX:,} keys"
+                raise YamlLimitExceeded(None, None, reason, key.start_mark)
             taken = {name.value for name, _ in entries if isinstance(name, yaml.ScalarNode)}
             entries += [
                 (name, item)

@@ -5,31 +5,36 @@ The real end times can differ. During and after a run, they are in faults/record
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 
 from shoal.scenario.schema.model import ExpectStep, HealStep, Scenario, fault_duration_of
 from shoal.scenario.schema.step import Step
 
 
-def planned_end_of(timeline: Sequence[Step], number: int) -> float:
-    """Return when the fault of step ``number`` is scheduled to end, by its duration or by a `heal` step.
+def planned_ends_of(timeline: Sequence[Step]) -> list[float]:
+    """Return for each step when its fault is scheduled to end, by its duration or by a `heal` step.
 
-    For a step without a duration, return its start time.
+    For a step without a duration, that is its start time.
     """
-    step = timeline[number]
-    later = timeline[number + 1 :] if fault_duration_of(step) else ()
-    heals = (other.at for other in later if isinstance(other, HealStep) and other.ends_fault_of(step))
-    return min(step.at + fault_duration_of(step), next(heals, float("inf")))
+    ends: list[float] = []
+    all_healed_at = math.inf
+    healed_at: dict[str, float] = {}
+    for step in reversed(timeline):
+        end = step.at + fault_duration_of(step)
+        if fault_duration_of(step):
+            end = min(end, all_healed_at, healed_at.get(step.id, math.inf))
+        ends.append(end)
+        if isinstance(step, HealStep) and step.ids:
+            healed_at |= dict.fromkeys(step.ids, step.at)
+        elif isinstance(step, HealStep):
+            all_healed_at = step.at
+    return ends[::-1]
 
 
 def planned_duration_of(scenario: Scenario) -> float:
     """Return the time by which the timeline and all its faults have ended."""
-    return max(
-        [
-            scenario.lasts,
-            *(planned_end_of(scenario.timeline, number) for number in range(len(scenario.timeline))),
-        ]
-    )
+    return max([scenario.lasts, *planned_ends_of(scenario.timeline)])
 
 
 def measures_throughput(scenario: Scenario) -> bool:

@@ -14,7 +14,7 @@ from shoal.scenario.schema.containers import ContainerOrServiceSpec
 from shoal.scenario.schema.fault_steps import ClockSkewStep, PartitionStep, StoreMemberLostStep
 from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.planned import planned_end_of
+from shoal.scenario.schema.planned import planned_ends_of
 from shoal.scenario.schema.programs import container_specs_for_targets, is_python, node_names
 from shoal.scenario.schema.roles import is_role, listed_candidates, roles_of
 from shoal.scenario.schema.rules import rule_problems
@@ -291,7 +291,7 @@ def nodes_named_in_step(step: model.AnyStep) -> Iterator[tuple[Key, str]]:
 def _timing_problems(scenario: Scenario) -> Iterator[Problem]:
     if len(scenario.timeline) > model.STEPS_MAX:
         yield ("timeline",), f"a timeline has at most {model.STEPS_MAX} steps"
-    before = 0.0
+    before, ends = 0.0, planned_ends_of(scenario.timeline)
     for number, step in enumerate(scenario.timeline):
         key = ("timeline", number, "at")
         if step.at < 0:
@@ -301,7 +301,7 @@ def _timing_problems(scenario: Scenario) -> Iterator[Problem]:
         if step.at > model.DURATION_S_MAX:
             yield key, f"a scenario lasts at most {model.DURATION_S_MAX:g} s"
         before = step.at
-        if isinstance(step, FaultStep) and 0 < scenario.lasts < planned_end_of(scenario.timeline, number):
+        if isinstance(step, FaultStep) and 0 < scenario.lasts < ends[number]:
             yield (
                 ("timeline", number, "for"),
                 f"this fault would outlive the scenario, which lasts {scenario.lasts:g} s",
@@ -315,6 +315,7 @@ def _lifecycle_problems(scenario: Scenario) -> Iterator[Problem]:
     dead: set[str] = set()
     frozen_until: dict[str, float] = {}
     is_known = True  # who is dead
+    ends = planned_ends_of(scenario.timeline)
     for number, step in enumerate(scenario.timeline):
         key = ("timeline", number)
         if not isinstance(step, model.LifecycleStep) or crash_point_of(step):
@@ -337,7 +338,7 @@ def _lifecycle_problems(scenario: Scenario) -> Iterator[Problem]:
         if isinstance(step, model.KillStep) and not step.lasts:
             dead.add(node)
         else:
-            frozen_until[node] = planned_end_of(scenario.timeline, number)
+            frozen_until[node] = ends[number]
 
 
 def _heal_problems(scenario: Scenario) -> Iterator[Problem]:
@@ -357,7 +358,10 @@ def _disk_fault_problems(scenario: Scenario) -> Iterator[Problem]:
     """Yield (path, message) for each invalid data folder, and each disk fault that no engine can apply."""
     needs_live = next(simulator_problems(scenario, "remove one of the two"), None)
     yield from data_folder_problems(scenario)
+    first_keys: dict[tuple[tuple[str, ...], tuple[str, ...]], Key] = {}
     for key, nodes, containers in disk_fault_targets(scenario):
+        first_keys.setdefault((nodes, containers), key)  # each check reads the whole timeline
+    for (nodes, containers), key in first_keys.items():
         if not (where := ", ".join(targets_without_data_folders(scenario, nodes, containers))):
             continue
         if needs_live is not None:

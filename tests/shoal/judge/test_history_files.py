@@ -253,6 +253,23 @@ def test_a_history_with_too_many_events_is_refused(judged, monkeypatch):
     assert (code, "at most 4 events" in said) == (2, True)
 
 
+@pytest.mark.parametrize(
+    ("event", "frame"),
+    [
+        ('{"process": 0, "type": "info", "error": {"text": "}\\" {;"}}\n', "{}"),
+        ('{\n  "process": 0,\n  "value": [\n{}]\n},', "[{}]"),
+        ('#jepsen.history.Op{:process 0, :value #{\\} "{"}} ; {\n', "({})"),
+    ],
+)
+def test_events_past_the_limit_are_counted_and_not_parsed(event, frame, monkeypatch):
+    monkeypatch.setattr(jepsen, "EVENTS_MAX", 2500)
+    monkeypatch.setattr(jepsen, "_parse_events", lambda *_: iter(()))
+    assert jepsen.parse(frame.format(event * 2500), "file", {}) == []
+    line = 2500 * event.count("\n") + 1
+    with pytest.raises(jepsen.BadHistory, match=f"file:{line}: a history has at most 2,500 events"):
+        jepsen.parse(frame.format(event * 2501), "file", {})
+
+
 def test_an_export_keeps_the_phase_and_the_server():
     read = Operation("a", "read", "", None, 1, 1, 2, Outcome.OK, "n2", "final")
     text = "\n".join(jepsen.lines([read], note={}))

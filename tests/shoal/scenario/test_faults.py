@@ -10,7 +10,7 @@ from shoal.node.chaos.kinds import Plane
 from shoal.scenario.files.load import ScenarioError, parse
 from shoal.scenario.schema.injections import fault_injection_requests
 from shoal.scenario.schema.model import Scenario
-from shoal.scenario.schema.planned import planned_duration_of, planned_end_of
+from shoal.scenario.schema.planned import planned_duration_of, planned_ends_of
 from shoal.scenario.schema.step import FaultStep
 
 NODES = ("node-1", "node-2", "node-3")
@@ -107,7 +107,7 @@ def test_a_fault_is_over_when_it_is_healed() -> None:
         "at: 3s, do: heal, ids: [two]",
         "at: 10s, do: heal",
     )
-    assert [planned_end_of(scenario.timeline, number) for number in range(3)] == [10.0, 3.0, 9.0]
+    assert planned_ends_of(scenario.timeline)[:3] == [10.0, 3.0, 9.0]
     assert planned_duration_of(scenario) == 10.0
     assert planned_duration_of(timeline("at: 4s, do: heal")) == 4.0
 

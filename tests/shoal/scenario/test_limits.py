@@ -67,13 +67,25 @@ def test_every_number_of_the_schema_has_a_limit(number):
         ("title: x\ncontainers: {a: {on: node-1}}", 'Docker refuses the name "a"'),
         ('title: "\\ud83d"', "half a surrogate pair"),
         ("title: x\ninvariants: [&a " + "é" * 10_000 + ", *a" * 900 + "]", "more than 16 MiB"),
+        ("title: " + "[" * 30 + "]" * 30, "column 27: lists and mappings can be nested at most 20 deep"),
+        (
+            "a0: &a0 1\n" + "".join(f"a{n + 1}: &a{n + 1} [{f'*a{n}, ' * 10}]\n" for n in range(9)),
+            "line 7, column 5: with its aliases expanded, a file has at most 1,000,000 keys and values",
+        ),
     ],
-    ids=range(8),
+    ids=range(10),
 )
 def test_too_much_is_refused(tmp_path, text, reason):
     (tmp_path / "s.yaml").write_text(text, "utf-8")
     with pytest.raises(ScenarioError, match=reason):
         load(tmp_path / "s.yaml")
+
+
+@pytest.mark.long
+def test_a_timeline_can_fill_the_whole_file(tmp_path):
+    steps = "".join(f"- {{at: {n}s, do: delay, delay: 5ms, for: 1h}}\n" for n in range(22_000))
+    (tmp_path / "s.yaml").write_text(f"title: t\nlasts: 10h\ntimeline:\n{steps}")
+    assert len(load(tmp_path / "s.yaml").timeline) == 22_000
 
 
 @pytest.mark.parametrize(

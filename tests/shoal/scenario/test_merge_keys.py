@@ -40,7 +40,7 @@ def test_members_share_their_keys():
         ("{<<: *a, p: 1, p: 2}", 'duplicate key "p"'),
         ("&c {<<: *c}", "a part of"),
         ("&c {d: {<<: *c}}", "a part of"),
-        (f"{{<<: [&c {dict.fromkeys(range(400))}{', *c' * 400}]}}", "too many values"),
+        (f"{{<<: [&c {dict.fromkeys(range(800))}{', *c' * 800}]}}", "at most 1,000,000 keys"),
     ],
     ids=lambda text: text[:20],
 )

@@ -116,3 +116,33 @@ def test_an_error_names_the_place(tmp_path, table, error):
     with pytest.raises(ScenarioError) as raised:
         read(tmp_path, table)
     assert error in str(raised.value)
+
+
+PLAIN = "Source,eu,us,asia\neu,,80,200\nus,80,,140\nasia,200,140,\n"
+
+
+@pytest.mark.parametrize(
+    "table",
+    [
+        ",Destination region,,\n" + PLAIN,
+        "Measured on,2026-12-01,,\nYear,2026,,\nRound trips,from,eu,by,Ann,and,Ben\n\n" + PLAIN,
+        ",Europe,America,Asia\n" + PLAIN,
+        PLAIN + "\nMbit/s,eu,us,asia,far\nfar,1,2,3,4\n",
+        ",,To,,\n,,eu,us,asia\nFrom,eu,,80,200\n,us,80,,140\n,asia,200,140,\n",
+        "eu,us,asia,Source\n,80,200,eu\n80,,140,us\n200,140,,asia\n",
+        "Measured on,2026-12-01\nms,us,asia\neu,8.0E+01,2e2\nus,,1.4E2 ms\n",
+    ],
+    ids=["caption", "titles", "groups", "second table", "side caption", "last column", "exponents"],
+)
+@pytest.mark.parametrize("delimiter", ",;\t|")
+def test_titles_and_captions_do_not_change_a_table(tmp_path, table, delimiter):
+    lines = table.replace(",", delimiter).splitlines()
+    if delimiter == "|":
+        lines = [f"|{line}|" for line in lines]
+        lines.insert(1, "|---|---|")
+    assert read(tmp_path, "\n".join(lines)) == read(tmp_path, PLAIN)
+
+
+def test_the_commas_of_titles_and_decimals_are_no_delimiters(tmp_path):
+    table = "Ann, Ben\nBerlin, 2026\nms;eu;us;asia\neu;;80,0;200,0\nus;80,0;;140,0\nasia;200,0;140,0;\n"
+    assert read(tmp_path, table) == read(tmp_path, PLAIN)
