@@ -44,7 +44,9 @@ class ClusterServices:
     @property
     def seconds_until_restarts(self) -> list[float]:
         """The times after which ``restart_children`` has work, even if no child exits."""
-        timers = self._restarter.seconds_until_restart, self.store and self.store.seconds_until_restart
+        timers = [self._restarter.seconds_until_restart]
+        if self.store is not None:
+            timers.append(self.store.seconds_until_restart)
         return [seconds for seconds in timers if seconds is not None]
 
     def restart_children(self) -> bool:

@@ -36,7 +36,7 @@ SECRET_HEADERS = ("x-registry-auth", "x-registry-config")
 class SimulatedEngineApiProxy:
     """An Application (node/edge/http/engine_server.py) that forwards requests to a simulated node."""
 
-    def __init__(self, driver: SimulationDriver, node: str, recording: Path) -> None:
+    def __init__(self, driver: SimulationDriver, node: str, recording: Path | None = None) -> None:
         self._driver = driver
         self._node = node
         self._recording = recording
@@ -46,13 +46,13 @@ class SimulatedEngineApiProxy:
         return False
 
     async def handle_request(self, request: Request) -> Answer:
-        client = _DockerClientRelay(self._driver)
+        number = self._driver.simulation.last_client + 1
         headers = {name: value for name, value in request.headers.items() if name not in SECRET_HEADERS}
         method, path, query, body = request.method, request.path, request.query, request.body
-        ask = Ask(client.number, self._node, method, path, query, headers, body, waits_for_store=True)
-        if not has_room_for(self._recording, ask):  # the cluster could not resume with it
-            client.close()
+        ask = Ask(number, self._node, method, path, query, headers, body, waits_for_store=True)
+        if self._recording and not has_room_for(self._recording, ask):  # the cluster could not resume
             return json_response({"message": FULL}, 503)
+        client = _DockerClientRelay(self._driver, number)
         self._driver.apply_and_record_input(ask)
         head = await client.outputs.get()
         if isinstance(head, StreamingResponse):
@@ -68,10 +68,10 @@ class SimulatedEngineApiProxy:
 class _DockerClientRelay:
     """Relays the input and output of one real Docker client's request to and from the simulation."""
 
-    def __init__(self, driver: SimulationDriver) -> None:
+    def __init__(self, driver: SimulationDriver, number: int) -> None:
         self._driver = driver
         self._taken = asyncio.Event()
-        self.number = driver.simulation.last_client + 1
+        self.number = number
         self.outputs: asyncio.Queue[Output] = asyncio.Queue()
         driver.clients[self.number] = self._on_output
 
