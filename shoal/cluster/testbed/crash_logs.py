@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import datetime
@@ -81,12 +81,6 @@ class NodeCrashLogScanner:
             if cluster is not None and cluster.etcd_crashes > self._etcd_crashes_before:
                 remedy = "check the machine's free memory and disk space, and run it again"
                 self.gaps.record(Gap("trouble", "Shoal's own etcd has crashed", remedy))
-
-    def accept_stand_ins(self, images: Collection[str]) -> None:
-        """Forget the failed pulls of these images so far, because the run accepts their imitations."""
-        self.scan_new_lines()
-        for key in [key for key in self.stand_ins if key[1] in images]:
-            self.gaps.withdraw(self.stand_ins.pop(key))
 
     def _read_new_lines(self, node: str) -> list[str]:
         host, lines = self._hosts[node], []

@@ -36,7 +36,7 @@ from shoal.scenario.schema.swarm_steps import SwarmStep
 from shoal.scenario.schema.values import Seconds, seconds
 
 NODES_MAX = 1000
-STEPS_MAX = 10_000
+STEPS_MAX = 100_000
 DURATION_S_MAX = 86_400.0
 Allowance: TypeAlias = bool | tuple[str, ...]
 """True for all containers, false for none, or the names of containers and services."""

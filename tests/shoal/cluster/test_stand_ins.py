@@ -52,9 +52,8 @@ async def pull(cluster, error):
 async def test_a_built_in_image_that_nobody_chose_makes_a_run_undecided(error, count, cluster):
     with closing(NodeCrashLogScanner(cluster, is_new=True)) as logs:
         await pull(cluster, error)
-        assert [f"not pulled: {error}" in reason for reason in logs.verdict_for_new_crashes(0).undecided] == [
-            True
-        ] * count
+        logs.scan_new_lines()
+        assert [f"not pulled: {error}" in str(gap) for gap in logs.gaps] == [True] * count
 
 
 async def test_a_project_is_refused_while_the_image_of_an_earlier_failure_is_there(cluster):
@@ -67,7 +66,8 @@ async def test_a_project_is_refused_while_the_image_of_an_earlier_failure_is_the
         await ComposeProjectRunner._reject_substituted_image(project, docker, "box", "node-1")
 
     with closing(NodeCrashLogScanner(cluster, is_new=False)) as logs:
-        assert not logs.verdict_for_new_crashes(0).undecided
+        logs.scan_new_lines()
+        assert not logs.gaps
         await check("sha256:" + "1" * 64)
         with pytest.raises(Unsupported, match="429"):
             await check(catalogue.find_built_in_image("alpine").id)
@@ -77,5 +77,6 @@ def test_a_timeout_in_a_node_makes_a_run_undecided(cluster):
     with closing(NodeCrashLogScanner(cluster, is_new=True)) as logs:
         with log_of(cluster) as log:
             log.emit("node.timed_out", waited_for="the keeper")
-        (reason,) = logs.verdict_for_new_crashes(0).undecided
+        logs.scan_new_lines()
+        (reason,) = map(str, logs.gaps)
     assert "node-1 has waited too long for the keeper" in reason
