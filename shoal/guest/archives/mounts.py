@@ -16,7 +16,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from shoal.advice.suggestions import suggested_command
 from shoal.guest.archives.cpio import CpioWriter, walk_sorted
 from shoal.guest.dates import certificate_validity_dates
 from shoal.guest.inputs import RunInputHash
@@ -85,8 +84,7 @@ def paths_used_with_own_id(project: ComposeProjectOnHosts, image_users: Mapping[
 def describe_writable_mounts(project: ComposeProjectOnHosts) -> Iterator[str]:
     """Yield a note if services can write to mounts, because no seed may change the input of the next one."""
     if services := ", ".join(dict.fromkeys(bind.service for bind in binds_of(project) if bind.is_writable)):
-        play = suggested_command("play")
-        yield f"the mounts of {services} are copies in the guest: to get written files, use {play}"
+        yield f"the mounts of {services} are copies in the guest: a run of one seed keeps what they write"
 
 
 def _mount_source_fields(model: Mapping[str, Any]) -> Iterator[tuple[dict[str, str], str]]:

@@ -49,7 +49,9 @@ def test_a_store_that_has_added_twice_fails_the_run():
 @pytest.mark.parametrize("attempts", [1, 2])
 @pytest.mark.parametrize(("takes", "undo"), ROLLBACKS)
 def test_a_rollback_is_no_harm(takes, undo, attempts):
-    result = project_of(Checkout(takes, undo, attempts)).tried("*503*", "bank: kill", "web -> bank: lose reply*")
+    result = project_of(Checkout(takes, undo, attempts)).tried(
+        "*503*", "bank: kill", "web -> bank: lose reply*"
+    )
     assert (exact_ids_of(result), result.verdict.word) == ([], "passed")
 
 
