@@ -23,6 +23,7 @@ from shoal.node.edge.keeper.disk import status
 from shoal.scenario.files.load import load
 from tests.support import full_disk
 from tests.support.connected import connected_to
+from tests.support.idle_faults import allowing_idle_faults
 
 pytestmark = [pytest.mark.long, pytest.mark.usefixtures("fuse", "namespaces")]
 NAME = "disks"
@@ -70,6 +71,7 @@ def host(lab_home: Path) -> Iterator[Path]:
 def swarm(host: Path, request) -> Iterator[shoal.Swarm]:
     with (
         connected_to(NAME) if request.param == "connected" else nullcontext(NAME) as name,
+        allowing_idle_faults(),
         shoal.live(name) as running,
     ):
         yield running
