@@ -319,3 +319,14 @@ def test_the_project_runs_with_the_files_that_the_script_prepares(project, way):
         docker compose exec -T web {TEST} localhost:8000
     """
     assert ("(tests)", "web") in links(project.try_script(script))
+
+
+@pytest.mark.long
+@pytest.mark.alone
+def test_tests_in_the_second_replica_outlast_the_kill_of_one_replica(project):
+    (project.folder / "compose.override.yaml").write_text("services: {web: {scale: 2, ports: !reset []}}")
+    script = f"docker compose exec -T --index 2 web {TEST} localhost:8000"
+    result = project.try_script(
+        script, "--service", "web", "--outage", "2s", "--settle", "3s", "--budget", "40s"
+    )
+    assert next(row["effect"] for row in result["rows"] if "one" in row["fault"]) == "unaffected"

@@ -1,6 +1,5 @@
 """Under `shoal try`, the tests see of their own stops, starts and removals what Docker would show."""
 
-import json
 import sys
 
 import pytest
@@ -89,7 +88,8 @@ def test_tests_that_restart_a_service_get_their_verdict(project, bug, expected):
         curl -fsS -m 3 --retry 20 --retry-delay 1 localhost:{project.port}/notes
     """
     result = project.try_script(script, *OF_STORE)
-    assert (errors(result), bool(result["undecided"]) and not bug) == (expected, False), json.dumps(result)
+    assert errors(result) == expected
+    assert bug or result["undecided"] == []
 
 
 @pytest.mark.alone

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -40,6 +41,10 @@ class UserTestsResult:
     """Whether a failed run could not connect to a service that it calls, which leaves no call."""
     was_cut_off: bool = False
     """Whether the container in which a failed run takes place was down, or has ended meanwhile."""
+    first_stop_at: float = math.inf
+    """When the tests have first stopped a service themselves."""
+    restarted_by_tests: frozenset[str] = frozenset()
+    """The containers that they have stopped, unless a fault may have done so, too."""
     only: tuple[str, ...] = ()
     """The tests that the run was limited to; none for the whole command."""
     timeline: Timeline = field(default_factory=Timeline)

@@ -33,7 +33,7 @@ class UsualCalls:
         self.regular = set.intersection(*kinds_by_run)
         """The links and kinds of the calls that each run has."""
         self.seen = set.union(*kinds_by_run)
-        self._answers = {self._answer_of(call) for run in runs for call in run.calls}
+        self._answers = {self._answer_of(call) for run in runs for call in self._without_waits(run)}
         replies = [self._replies_by_kind(run) for run in runs]
         self._fixed_replies = {
             key: digests
@@ -56,6 +56,17 @@ class UsualCalls:
         unawaited = {(site.link, site.kind) for site in self.sites if not site.is_awaited}
         self.background = (unawaited & self.regular) - self._requests
         """The links and kinds of the application's calls in each run for which no request waits."""
+
+    def _without_waits(self, run: UserTestsResult) -> list[Call]:
+        """Return a run's calls, without the errors that the tests get until their own restart is over."""
+        served_until = {self.key_of(call): call.began for call in run.calls if not is_troubled(call)}
+        return [
+            call
+            for call in run.calls
+            if not (
+                is_troubled(call) and run.first_stop_at < call.began < served_until.get(self.key_of(call), 0)
+            )
+        ]
 
     def _find_sites(self, between: Sequence[Sequence[Call]]) -> list[CallSite]:
         """Include the last writes of a job, such as its acknowledgment, which race with the end of a run."""

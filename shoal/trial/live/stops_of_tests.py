@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import time
 from collections.abc import Collection, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from shoal.cluster.calls.entries import is_troubled
 from shoal.cluster.testbed.compose.runner import COMPLETED
@@ -45,8 +46,8 @@ class StopsOfTests:
             flow.caller in stage.testers and flow.opened >= since for flow in stage.calls.connections()
         )
 
-    async def review(self, run: UserTestsResult, changes: Changes) -> None:
-        """Record the stops of a run with their gaps, and start what it has left stopped."""
+    async def review(self, run: UserTestsResult, changes: Changes) -> UserTestsResult:
+        """Record the stops of a run with their gaps, start what it has left stopped, and return the run."""
         requests = self.stage.run.automatic.script.requests
         for container, at in changes.stops:  # so that a caller's exit has its explanation
             requests.append(
@@ -56,8 +57,12 @@ class StopsOfTests:
         faults = self.stage.run.executor.record.faults.values()
         kills = (fault for fault in faults if isinstance(fault.step, LifecycleStep))
         has_had_kill = any(fault.ended is None or fault.ended >= run.began for fault in kills)
-        self.stage.restarted_by_tests = set() if has_had_kill else set(changes.stopped_at)
         await self._start_again(changes.down)
+        return replace(
+            run,
+            first_stop_at=self._on_clock_of_stage(min(changes.stopped_at.values(), default=math.inf)),
+            restarted_by_tests=frozenset(() if has_had_kill else changes.stopped_at),
+        )
 
     def _gaps_of(self, run: UserTestsResult, changes: Changes) -> Iterator[Gap]:
         for request in run.requests:

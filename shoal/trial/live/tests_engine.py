@@ -40,7 +40,7 @@ class LiveTestsEngine:
     """The log in which the guard and the command `docker` name what they have kept the tests from."""
     check_start: Callable[[], Awaitable[None]] = _check_nothing
     """Checks the services whose start may have failed only because it is the tests' job."""
-    review: Callable[[UserTestsResult, Changes], Awaitable[None]] | None = None
+    review: Callable[[UserTestsResult, Changes], Awaitable[UserTestsResult]] | None = None
     """Deals with the stops of a run of the tests."""
     _latest_execs: Sequence[ServiceExec] = ()
     _latest_changes: Changes = field(default_factory=Changes)
@@ -76,9 +76,8 @@ class LiveTestsEngine:
             if isinstance(refusal, Gap):
                 state.settings.record_gap(refusal)
 
-    async def finish_run(self, run: UserTestsResult) -> None:
-        if self.review:
-            await self.review(run, self._latest_changes)
+    async def finish_run(self, run: UserTestsResult) -> UserTestsResult:
+        return await self.review(run, self._latest_changes) if self.review else run
 
     def execs_of_latest_run(self, origin: float) -> list[ExecPeriod]:
         return [ExecPeriod(one.service, one.began - origin, one.ended - origin) for one in self._latest_execs]

@@ -242,7 +242,7 @@ class ProjectCopy:
             for program in printed.programs
             if program.running_since is not None
         }
-        starts |= dict.fromkeys(stage.restarted_by_tests, -math.inf)
+        starts |= dict.fromkeys(run.restarted_by_tests, -math.inf)
         is_down = any(name in away or starts.get(name, math.inf) > run.began - PUBLISH_S for name in fronts)
         needed = (name for name in stage.containers_with_tests if not self._was_only_prepared(name, run))
         was_cut_off = any(starts.get(name, math.inf) > run.began for name in needed)

@@ -80,8 +80,8 @@ class TestsEngine(Protocol):
     async def serve_run(self, run: Awaitable[Value]) -> Value:
         """Wait for one run of the tests, and then end the containers and commands that it has left."""
 
-    async def finish_run(self, run: UserTestsResult) -> None:
-        """Start the services that this latest run has left stopped, and note what its stops may hide."""
+    async def finish_run(self, run: UserTestsResult) -> UserTestsResult:
+        """Start the services that this latest run has left stopped, and return the run with its stops."""
 
     def execs_of_latest_run(self, origin: float) -> list[ExecPeriod]:
         """Return the tests' commands in services, in seconds since ``origin`` on the event loop's clock."""
@@ -141,8 +141,6 @@ class Stage:
         """The callers that stand for the tests."""
         self.services_with_tests = {options.tester} - {""}
         """The services in whose containers the tests run, so that the tests end and pause with them."""
-        self.restarted_by_tests: set[str] = set()
-        """The containers that only the tests themselves have restarted in their latest run."""
         self._numbers = itertools.count()
         self.junit: JUnitFiles | None = None
         self.plugins: PluginLink | None = None
@@ -292,9 +290,7 @@ class Stage:
             doubt=self.doubt_at(ended, failure) if self.calls.is_complete_since(began) else LOG_IS_CUT,
         )
         result = self.with_calls(result)
-        if self.engine:
-            await self.engine.finish_run(result)
-        return result
+        return await self.engine.finish_run(result) if self.engine else result
 
     async def run_with_plugins(
         self, tests: Tests, limit_s: float, without: Collection[str] = (), only: tuple[str, ...] = ()
