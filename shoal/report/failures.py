@@ -58,7 +58,7 @@ def consequence_and_id_lines(result: Result, shown: Verdict) -> Iterator[str]:
         return
     cause, *later = verdict.findings
     if cause.given_id:  # the scenario of a finding accepts nothing
-        yield f"Its id for the option --accept of shoal try: {cause.given_id}"
+        yield f"To live with it, give the command that has found it --accept {cause.given_id}"
         return
     if ends_the_run(cause):  # accepting it covers what follows from it
         later = [finding for finding in later if not may_follow_from_outage(finding)]

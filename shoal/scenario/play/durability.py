@@ -27,6 +27,11 @@ class DurabilityDoubts:
     ) -> None:
         self._testbed, self._docker, self._traffic = testbed, docker, traffic
         self._spared, self._scenario = spared, scenario
+        self._may_check_data = True
+
+    def declare_no_check(self) -> None:
+        """Record that the run claims nothing about durability, and tells the user so, as `shoal try` does."""
+        self._may_check_data = False
 
     def add_check(self) -> None:
         """Record that a script has looked into a container, and so may check its data."""
@@ -34,6 +39,8 @@ class DurabilityDoubts:
 
     def add_step(self, step: model.AnyStep) -> None:
         """Record a step that is about to be executed. A script's steps are in no timeline."""
+        if not self._may_check_data:
+            return
         if isinstance(step, model.KillStep):
             self._spared.is_wanted |= checks_data(self._scenario())
         else:
@@ -41,7 +48,7 @@ class DurabilityDoubts:
 
     async def record_gaps(self) -> list[Gap]:
         """Record and return the gaps of the power failures so far."""
-        if not (self._spared.is_wanted or checks_data(self._scenario())):
+        if not self._may_check_data or not (self._spared.is_wanted or checks_data(self._scenario())):
             return []
         gaps = await self._spared.find_gaps(self._containers_with_known_data())
         self._testbed.gaps().extend(gaps)

@@ -126,6 +126,7 @@ class Stage:
         place: TestsPlace = REAL_FOLDERS,
     ) -> None:
         self.run, self.calls, self.project, self._options = run, calls, project, options
+        run.durability.declare_no_check()  # the loss of a host tests only the connections to it
         self.now = run.testbed.now
         self.passes = 0
         """How often the tests have passed."""
