@@ -15,6 +15,8 @@ DATA_LABEL = "shoal.data"
 VOLUMES_LABEL = "shoal.volumes"
 """The label of a container whose other volumes are watched too, where that is possible: the anonymous ones,
 and the named ones that it lists, with ":" between them."""
+KEPT = "_kept"
+"""The folder beside the clusters that has the private copies of mounts. No cluster can have this name."""
 
 SOCKET, RUN, DOCKER_ROOT = "/run/docker.sock", "/run", "/var/lib/docker"
 NAMESPACES = "/run/docker/netns"

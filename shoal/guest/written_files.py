@@ -14,7 +14,7 @@ from shoal.cluster.errors import ClusterError
 from shoal.cluster.folder_sync.kept import KeptRun
 from shoal.cluster.testbed.compose.copy_messages import short_path
 from shoal.guest.messages import WRITTEN_BYTES_MAX, WRITTEN_FILES_MAX, WrittenFiles
-from shoal.node.edge.keeper.sync_barrier import KEPT
+from shoal.node.model.mount import KEPT
 from shoal.scenario.results.fault_effects import counted
 
 

@@ -244,7 +244,7 @@ class World:
             disk=host.disk,
             python=host.config.python,
             aborted=report_abort,
-            bind_source=lambda mount: host.bind_source(mount),  # noqa: PLW0108 - a replay replaces it later
+            bind_source=host.bind_source,
             report_gap=self.stub_gaps.record_unsupported_usage,
         )
         return NodeIoDependencies(

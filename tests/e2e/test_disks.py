@@ -339,5 +339,6 @@ def test_the_volumes_of_the_user_are_never_removed(host: Path, tmp_path: Path, d
     scenario.write_text(SCENARIO + "  - {at: 0s, do: restart, container: db, loses_files: true}")
     assert "that volume is external" in str(play(load(scenario), NAME).verdict)
     with shoal.live(NAME) as swarm:
-        for name in ("play_kept", anonymous):
+        listed = [volume["Name"] for volume in swarm.request("node-1", "GET", "/volumes")["Volumes"]]
+        for name in ("play_kept", anonymous, *(name for name in listed if name.startswith("shoal-kept-"))):
             swarm.request("node-1", "DELETE", f"/volumes/{name}")

@@ -10,8 +10,6 @@ import socket
 
 SYNC_SOCKET = "sync.sock"
 """Lies in the directory of a cluster while an experiment has private copies."""
-KEPT = "_kept"
-"""The folder of the copies, beside the clusters. No cluster can have this name."""
 WAIT_S = 30.0
 
 

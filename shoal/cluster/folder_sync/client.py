@@ -17,7 +17,7 @@ from shoal.cluster.folder_sync import server
 from shoal.linux import crun
 from shoal.machine import timeouts
 from shoal.node.edge.keeper import user_ids
-from shoal.node.edge.keeper.sync_barrier import KEPT
+from shoal.node.model.mount import KEPT
 
 _PROGRAM = f"""\
 import json, sys

@@ -28,7 +28,7 @@ def fill(folder: SyncedFolder, watches: Watches) -> int:
     """Copy a path, begin to watch both sides, and return the size in bytes. Raises CannotFill and OSError."""
     originals = dict(_walk(folder.real, folder.top))
     size = _require_room(folder, originals)
-    command = ["cp", "-a", "--reflink=auto", "--", folder.source, folder.copy.root]
+    command = ["cp", "-a", "--reflink=auto", "--", str(folder.source), str(folder.copy.root)]
     done = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)  # noqa: S603
     copies = dict(_walk(folder.copy, folder.top))
     if done.returncode:

@@ -49,7 +49,8 @@ class Watches:
 
     def remove(self, watch: int) -> None:
         """End a watch, and drop its waiting events."""
-        if self.queue is not None and self._paths.pop(watch, None):
+        if self.queue is not None and watch in self._paths:
+            del self._paths[watch]
             self.queue.remove(watch)
 
     def changes(self) -> Iterator[Change]:

@@ -58,7 +58,8 @@ class SimulationDriver:
         Raises ReplayDiverged, ConfigError, ScenarioError, Failed.
         """
         self._thread = ThreadPoolExecutor(1, "simulation")
-        self.simulation, self._mounts = self._thread.submit(replay, initial, entries).result()
+        self.simulation = self._thread.submit(replay, initial, entries).result()
+        self.simulation.mounts.end_replay()
         self.clients: dict[int, Callable[[Output], None]] = {}
         """The output callback of each client."""
         self.after_step: Callable[[], None] = lambda: None
@@ -78,11 +79,11 @@ class SimulationDriver:
 
         Any responses that the simulation has produced meanwhile are delivered to the connected clients.
         """
-        self._mounts.catch_up()
+        self.simulation.mounts.catch_up()
         try:
             return self._thread.submit(work, *arguments).result()
         finally:
-            self._mounts.catch_up()
+            self.simulation.mounts.catch_up()
             outputs, self.simulation.outputs = self.simulation.outputs, []
             for client, output in outputs:
                 if client in self.clients:
@@ -146,5 +147,4 @@ class SimulationDriver:
     def close(self) -> None:
         """End the simulation."""
         self._thread.submit(self.simulation.close).result()
-        self._mounts.close()
         self._thread.shutdown()

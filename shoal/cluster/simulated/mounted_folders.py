@@ -17,11 +17,15 @@ from shoal.simulator.kernel.private_files import is_program_folder
 
 
 class ReplayedMounts:
-    """The copies of one attempt at a replay."""
+    """The bind mounts of one simulation."""
 
     def __init__(self) -> None:
         self._sync = FolderSync(as_containers=False)
         self._copies: dict[Path, Path] = {}
+        self._is_replaying = False
+
+    def begin_replay(self) -> None:
+        """Give copies to the containers that start from now on."""
         self._is_replaying = True
 
     def source_of(self, mount: MountPoint) -> str:

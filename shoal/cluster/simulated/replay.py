@@ -16,7 +16,6 @@ from msgspec.structs import replace
 
 from shoal.cluster.record import ClusterError
 from shoal.cluster.simulated.exchange import COMMAND_S, http_status_of
-from shoal.cluster.simulated.mounted_folders import ReplayedMounts
 from shoal.cluster.simulated.recording import (
     Answered,
     Ask,
@@ -50,10 +49,10 @@ class _RefusedRequestSucceeded(ReplayDiverged):
     """
 
 
-def replay(initial: InitialState, entries: Sequence[Timed]) -> tuple[Simulation, ReplayedMounts]:
-    """Replay a recording, and return the simulation with its mounts, which the caller closes after it.
+def replay(initial: InitialState, entries: Sequence[Timed]) -> Simulation:
+    """Replay a recording, and return the simulation. Raises ReplayDiverged, and Simulation's errors.
 
-    Raises ReplayDiverged, and Simulation's errors.
+    Its programs change none of the user's files until `mounts.end_replay` is called.
     """
     with contextlib.suppress(ReplayDiverged):
         return _ReplayAttempt(initial, entries, None).run()
@@ -89,16 +88,14 @@ class _ReplayAttempt:
         """The last input, in words."""
         self._lag_s = 0.0
 
-    def run(self) -> tuple[Simulation, ReplayedMounts]:
-        """Replay the recorded inputs, and return the simulation with its mounts.
+    def run(self) -> Simulation:
+        """Replay the recorded inputs, and return the simulation.
 
         Raises ReplayDiverged if a result differs.
         """
-        simulation, mounts = self._simulation, ReplayedMounts()
-        for host in simulation.world.hosts.values():
-            host.bind_source = mounts.source_of
+        simulation = self._simulation
+        simulation.mounts.begin_replay()
         with contextlib.ExitStack() as failing:
-            failing.callback(mounts.close)
             failing.callback(simulation.close)
             for line, (at, entry) in enumerate(self._entries, 2):
                 simulation.run_until(at + self._lag_s)
@@ -118,8 +115,7 @@ class _ReplayAttempt:
             failing.pop_all()
         simulation.outputs.clear()
         simulation.choices.is_replaying = False
-        mounts.end_replay()
-        return simulation, mounts
+        return simulation
 
     def _apply_input(self, entry: Input, line: str) -> None:
         self._was_refused = isinstance(entry, Ask) and self._statuses.get(entry.client, 0) >= REFUSED

@@ -26,6 +26,7 @@ from shoal.cluster.simulated.exchange import (
     TimeAdvanceUrgency,
     http_status_of,
 )
+from shoal.cluster.simulated.mounted_folders import ReplayedMounts
 from shoal.node.api.current_view import STALE
 from shoal.node.api.http import Answer, Request, Response, json_response
 from shoal.node.edge.grpc.messages import injection
@@ -87,6 +88,7 @@ class Simulation:
         """Maps each client number to its open exchange, the task that serves it, and its virtual start time.
         """
         self.last_client = 0
+        self.mounts = ReplayedMounts()
         self.on_warning: Callable[[str], None] = lambda text: None
         """Called with each warning about a published port."""
         self._loop = PausableVirtualTimeLoop()
@@ -109,7 +111,7 @@ class Simulation:
                     host.config.lan_address,
                     lambda text: self.on_warning(text),  # noqa: PLW0108 - on_warning is replaced later
                 )
-                host.has_python = not initial.is_sealed
+                host.has_python, host.bind_source = not initial.is_sealed, self.mounts.source_of
             world.new_rng = lambda node, part: RecordedRng(f"{world.seed}/{part}", self.choices, node)
             if initial.is_migrated:
                 old_recordings.apply_legacy_behavior(world, initial.earlier_inputs, lambda: self._applied)
@@ -205,6 +207,7 @@ class Simulation:
         """Shut down the simulated cluster, and close its event loop."""
         self.run_coroutine(self.world.end())
         self._runner.close()
+        self.mounts.close()
 
     def _advance_until_settled(self) -> None:
         while self.elapsed_virtual_seconds < self._settled_at:

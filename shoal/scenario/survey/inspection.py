@@ -10,8 +10,8 @@ from typing import Any
 from msgspec.structs import replace
 
 from shoal.machine import timeouts
-from shoal.node.edge.keeper.sync_barrier import KEPT
 from shoal.node.model.gaps import Gap
+from shoal.node.model.mount import KEPT
 from shoal.scenario.docker.client import DockerClient, ok
 from shoal.scenario.docker.stores import WorkloadStore
 from shoal.scenario.ready.preparation import prepare_store
