@@ -41,6 +41,8 @@ The swarm's store and a node's own have the same layout, so the same code serves
 from __future__ import annotations
 
 ROOT = "/shoal/v1/"
+NOTHING = ROOT + "nothing/"
+"""No key has this prefix, so listing it only tells the store's revision."""
 SWARM = ROOT + "swarm"
 NODES = ROOT + "nodes/"
 FORMER_NODES = ROOT + "former_nodes/"

@@ -144,7 +144,7 @@ class StoreCache:
         reason = "it did not answer in time"
         try:
             async with timeouts.timeout(CHANGE_TIMEOUT_S):
-                newest = (await self.store.list(keys.LEADER)).revision  # any small prefix will do
+                newest = (await self.store.list(keys.NOTHING)).revision
                 reason = "its watch is stalled" if self.connected else self.reason
                 await self._wait_for_revision(newest)
                 return

@@ -16,9 +16,10 @@ from contextlib import asynccontextmanager
 
 from shoal.kvstore.live import WatchEventQueue
 from shoal.kvstore.memory import InMemoryEtcdClient
-from shoal.kvstore.store import CommitResult, WatchEventBatch
+from shoal.kvstore.store import CommitResult, PrefixSnapshot, WatchEventBatch
 from shoal.kvstore.wrapper import Answer, Argument, StoreWrapper
 from shoal.node.interfaces import Clock
+from shoal.node.state import keys
 from shoal.simulator.latencies import Timing
 
 
@@ -55,6 +56,10 @@ class DelayedStore(StoreWrapper):
         if self._flush is not None and isinstance(answer, CommitResult):
             self._flush.set()
         return answer
+
+    async def list(self, prefix: str) -> PrefixSnapshot:
+        """List keys. Asking for the revision takes no time, so that a look at a swarm changes no run."""
+        return await (self._inner.list(prefix) if prefix == keys.NOTHING else super().list(prefix))
 
     @asynccontextmanager
     async def watch(self, prefix: str, revision: int) -> AsyncIterator[AsyncIterator[WatchEventBatch]]:

@@ -60,5 +60,10 @@ class Broken:
 
     def ready(self, node: str = "node-1") -> list[str]:
         """Names of the nodes that count as alive, as `docker node ls` shows them."""
-        nodes = self.engine(node).request_json("GET", "/nodes")
+        try:
+            nodes = self.engine(node).request_json("GET", "/nodes")
+        except EngineApiError as error:
+            if "store cannot be reached" not in str(error):
+                raise
+            return []
         return sorted(n["Description"]["Hostname"] for n in nodes if n["Status"]["State"] == "ready")
