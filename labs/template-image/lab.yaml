@@ -2,7 +2,7 @@
 title: A replicated store
 aim: stay causally consistent in a partition
 submission: {dockerfile: Dockerfile, tag: store}
-images: [python:built-in]           # "FROM python" is /usr/bin/python3. For a course, list real images
+images: [python:built-in]           # "FROM python" is Shoal's Python. For a course, list real images
 tests:                              # your own script, unchanged
   command: python -m unittest test_store
   points: {test_one_replica: 1, test_replication: 2}

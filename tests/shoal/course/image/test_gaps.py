@@ -149,12 +149,13 @@ def test_a_package_from_which_pip_must_backtrack_is_missed(needed, conflicts, tm
     ("newest", "source", "is_gap"),
     [
         ((4, 0), b"new syntax", True),
-        ((4, 0), b"x = 1", False),
+        ((4, 0), b"import os.path, flask; from json import loads; os.path.join, flask.a", False),
+        ((4, 0), b"import itertools; itertools.newer", True),
         ((4, 0), b" x = 1", False),
         ((3, 0), b"a b", False),
     ],
 )
-def test_only_an_old_python_may_be_wrong_about_syntax(newest, source, is_gap, monkeypatch) -> None:
+def test_only_an_old_python_may_be_wrong_about_her_code(newest, source, is_gap, monkeypatch) -> None:
     monkeypatch.setattr(old_python, "NEWEST", newest)
     assert bool(old_python.gaps_of_old_python(sys.executable, {"app.py": source, "a.txt": b"a b"})) == is_gap
 
