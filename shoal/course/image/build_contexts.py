@@ -29,9 +29,9 @@ class ContextFilter:
     withheld: set[str] = field(default_factory=set)
     """The lab's files that a build of the student has not got."""
     sent: Counter[str] = field(default_factory=Counter)
-    """How many builds have read each submitted file."""
+    """How often the docker command or Compose has read each submitted file for a build."""
 
-    def rewrite(self, context: bytes, dockerfile: str) -> bytes:
+    def rewrite(self, context: bytes, dockerfile: str, *, is_from_docker: bool = False) -> bytes:
         """Return the tar archive that the host gets in place of ``context``."""
         try:
             with tarfile.open(fileobj=io.BytesIO(context)) as archive:
@@ -52,7 +52,7 @@ class ContextFilter:
         with tarfile.open(fileobj=(packed := io.BytesIO()), mode="w") as archive:
             for member, content in members:
                 path = path_of(member.name)
-                if member.mtime == SUBMITTED_AT and content == self.submitted.get(path):
+                if is_from_docker and member.mtime == SUBMITTED_AT and content == self.submitted.get(path):
                     self.sent[path] += 1
                 if is_hers and member.isfile() and path in self.of_lab:
                     if path not in self.submitted:

@@ -8,14 +8,18 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import re
 from contextlib import closing, suppress
 from pathlib import Path
+from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
-from shoal.course.image.build_contexts import ContextFilter
+from shoal.course.guest.inside import PROGRAMS
+from shoal.course.image.work_folder import WorkFolder
+from shoal.node.edge.sockets.unix_socket import peer_pid
 
-CONTAINERS_MAX = 10_000
+COMMANDS_MAX = 10_000
 HEAD_BYTES_MAX = 1 << 20
 _LENGTH = re.compile(rb"\r\ncontent-length: *(\d+)", re.IGNORECASE)
 _CHUNKED = re.compile(rb"\r\ntransfer-encoding: *chunked", re.IGNORECASE)
@@ -23,10 +27,11 @@ _UPGRADE = re.compile(rb"\r\nupgrade:", re.IGNORECASE)
 
 
 class EngineProxy:
-    """Forwards requests to the socket ``host``. It changes only the contexts of builds."""
+    """Forwards requests to the socket ``host``. It changes only which files builds and mounts get."""
 
-    def __init__(self, host: Path, contexts: ContextFilter) -> None:
-        self._host, self._contexts = host, contexts
+    def __init__(self, host: Path, folder: WorkFolder) -> None:
+        self._host, self._folder = host, folder
+        self._latest_client: tuple[int, Path] | None = None
         self.commands: list[str] = []
         """The commands that the tests have given to containers."""
         self.mounts: dict[Path, bool] = {}
@@ -40,19 +45,24 @@ class EngineProxy:
 
     async def _serve(self, requests: asyncio.StreamReader, client: asyncio.StreamWriter) -> None:
         with closing(client), suppress(OSError):
+            is_docker = self._is_docker(client)
             replies, host = await asyncio.open_unix_connection(self._host)
             with closing(host):
-                sending = asyncio.create_task(self._forward_requests(requests, host))
+                sending = asyncio.create_task(self._forward_requests(requests, host, is_docker=is_docker))
                 try:
                     await _copy(replies, client)
                 finally:
                     sending.cancel()
 
-    async def _forward_requests(self, requests: asyncio.StreamReader, host: asyncio.StreamWriter) -> None:
+    async def _forward_requests(
+        self, requests: asyncio.StreamReader, host: asyncio.StreamWriter, *, is_docker: bool
+    ) -> None:
         with suppress(OSError, EOFError, ValueError, asyncio.LimitOverrunError):
             while True:
                 head = await requests.readuntil(b"\r\n\r\n")
-                body = self._examine(head.split()[1].decode(), await _read_body(head, requests))
+                body = self._examine(
+                    head.split()[1].decode(), await _read_body(head, requests), is_docker=is_docker
+                )
                 fields = _CHUNKED.sub(b"", _LENGTH.sub(b"", head)).removesuffix(b"\r\n")
                 host.write(b"%bContent-Length: %d\r\n\r\n%b" % (fields, len(body), body))
                 await host.drain()
@@ -61,28 +71,48 @@ class EngineProxy:
         with suppress(OSError):
             host.write_eof()
 
-    def _examine(self, target: str, body: bytes) -> bytes:
+    def _is_docker(self, client: asyncio.StreamWriter) -> bool:
+        """Return whether a client is docker or Compose. Both connect before they read a build's files."""
+        pid = peer_pid(client.get_extra_info("socket"))
+        program = Path(os.path.realpath(f"/proc/{pid}/exe"))
+        if (pid, program) != self._latest_client:
+            self._latest_client = pid, program
+            self._folder.opened_programs()  # what was read before now is not for this client's builds
+        return program.parent == PROGRAMS
+
+    def _examine(self, target: str, body: bytes, *, is_docker: bool) -> bytes:
         url = urlsplit(target)
         if url.path.endswith("/build"):
-            return self._contexts.rewrite(body, parse_qs(url.query).get("dockerfile", ["Dockerfile"])[0])
-        if url.path.endswith(("/containers/create", "/exec")) and len(self.commands) < CONTAINERS_MAX:
-            with suppress(ValueError, TypeError, AttributeError):  # the host refuses such a request
-                self._record_container(json.loads(body))
+            dockerfile = parse_qs(url.query).get("dockerfile", ["Dockerfile"])[0]
+            return self._folder.contexts.rewrite(body, dockerfile, is_from_docker=is_docker)
+        if url.path.endswith(("/containers/create", "/exec")):
+            with suppress(ValueError, TypeError, AttributeError, LookupError):  # the host refuses it, too
+                container = json.loads(body)
+                if len(self.commands) < COMMANDS_MAX:
+                    self.commands.append(json.dumps([container.get("Entrypoint"), container.get("Cmd")]))
+                self._follow_mounts(container.get("HostConfig") or {})
+                return json.dumps(container).encode()
         return body
 
-    def _record_container(self, body: dict[str, object]) -> None:
-        self.commands.append(json.dumps([body.get("Entrypoint"), body.get("Cmd")]))
-        settings = body.get("HostConfig")
-        if not isinstance(settings, dict):
-            return
-        binds = [bind.split(":") for bind in settings.get("Binds") or ()]
-        mounts = [(bind[0], "ro" not in bind[-1].split(",")) for bind in binds]
-        mounts += [
-            (each.get("Source", ""), not each.get("ReadOnly")) for each in settings.get("Mounts") or ()
-        ]
-        for source, is_writable in mounts:
+    def _follow_mounts(self, settings: dict[str, Any]) -> None:
+        """Record a container's mounts, and give it the originals of the withheld programs in them."""
+        binds, mounts = (
+            [bind.split(":") for bind in settings.get("Binds") or ()],
+            settings.get("Mounts") or [],
+        )
+        found = [(bind[0], bind[1], "ro" not in bind[-1].split(",")) for bind in binds if len(bind) > 1]
+        found += [(mount.get("Source", ""), mount["Target"], not mount.get("ReadOnly")) for mount in mounts]
+        originals = {}
+        for source, target, is_writable in found:
             if source.startswith("/"):
-                self.mounts[Path(source)] = is_writable or self.mounts.get(Path(source), False)
+                real = Path(os.path.realpath(source))
+                self.mounts[real] = is_writable or self.mounts.get(real, False)
+                for original, within in self._folder.originals_below(real):
+                    originals[Path(target, within)] = original
+        if originals:
+            kept = [":".join(bind) for bind in binds if len(bind) == 1 or Path(bind[1]) not in originals]
+            settings["Binds"] = kept + [f"{original}:{target}:ro" for target, original in originals.items()]
+            settings["Mounts"] = [mount for mount in mounts if Path(mount["Target"]) not in originals]
 
 
 async def _read_body(head: bytes, reader: asyncio.StreamReader) -> bytes:

@@ -36,12 +36,11 @@ class FolderEvents:
             raise OSError(number := ctypes.get_errno(), os.strerror(number), name)
         self._watched[watch] = name
 
-    def finish(self) -> None:
-        """Stop watching, and fill ``opens`` and ``created``."""
+    def update(self) -> None:
+        """Bring ``opens`` and ``created`` up to date."""
         with suppress(BlockingIOError):
             while True:
                 self._record(os.read(self._descriptor, 1 << 16))
-        os.close(self._descriptor)
 
     def _record(self, events: bytes) -> None:
         offset = 0

@@ -165,23 +165,22 @@ class ImageGrader:
 
     @cached_property
     def _tests_ended(self) -> TestsEnded | channel.GuestFailed:
-        ended = self._run_tests(is_guarded=False, unguarded=())
+        ended = self._run_tests(is_guarded=False)
         if isinstance(ended, TestsEnded):
             self._show(self._secrets.mask_bytes(ended.output))
         return ended
 
     @cached_property
     def _guarded_tests_ended(self) -> TestsEnded | channel.GuestFailed:
-        assert isinstance(self._tests_ended, TestsEnded), "only a pass is confirmed"
-        return self._run_tests(is_guarded=True, unguarded=self._tests_ended.mounted_programs)
+        return self._run_tests(is_guarded=True)
 
-    def _run_tests(self, *, is_guarded: bool, unguarded: tuple[str, ...]) -> TestsEnded | channel.GuestFailed:
+    def _run_tests(self, *, is_guarded: bool) -> TestsEnded | channel.GuestFailed:
         assert self._lab.tests is not None, "the loader refuses a test without a command"
         count = sum(bool(condition.test) for condition in self._lab.all_check_conditions())
         files = lab_files_for_tests(self._lab, self._lab_files)
         try:
             # The seed 0 stalls no threads, so all students' programs run as on an idle machine.
-            return self._play(RunTests(self._lab.tests, files, count, is_guarded, unguarded), 0, TestsEnded)
+            return self._play(RunTests(self._lab.tests, files, count, is_guarded), 0, TestsEnded)
         except channel.GuestFailed as error:
             return error
 

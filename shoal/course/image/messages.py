@@ -42,8 +42,7 @@ class RunTests:
     count: int
     """How many tests give points."""
     is_guarded: bool = False
-    """Whether the submitted programs are replaced by guarded copies, except for ``unguarded``."""
-    unguarded: tuple[str, ...] = ()
+    """Whether the submitted programs are replaced by guarded copies."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,8 +56,6 @@ class TestsEnded:
     """Why tests may be missing."""
     opened_programs: tuple[str, ...]
     """The submitted programs that may have run with the permissions of the tests."""
-    mounted_programs: tuple[str, ...]
-    """Those of the submitted programs that containers need, and that cannot be guarded."""
     gaps: MetGaps
     troubles: tuple[str, ...]
 

@@ -77,7 +77,7 @@ class TestCommand:
         """Run the command, and return how each test has ended."""
         guest, loop = self._guest, asyncio.get_running_loop()
         self._prepare_files()
-        proxy = EngineProxy(HOSTS / f"{guest.testbed.node_names()[0]}.sock", self._folder.contexts)
+        proxy = EngineProxy(HOSTS / f"{guest.testbed.node_names()[0]}.sock", self._folder)
         unroutable = _unroutable_packets()
         server = await proxy.listen(ENGINE)
         os.mkfifo(PIPE)
@@ -112,7 +112,6 @@ class TestCommand:
             tuple(cases),
             "\n".join([problem or self._describe_end(ended), *describe_deaths(errors)]),
             opened,
-            self._folder.needed_by_containers(proxy.mounts),
             replace(gaps, certain=(*own_gaps, *gaps.certain, *guest.testbed.gaps())),
             (*(finding.sentence for finding in crashes.findings), *crashes.undecided, *lost),
         )

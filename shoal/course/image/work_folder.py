@@ -15,10 +15,12 @@ from shoal.course.image.folder_events import FolderEvents
 from shoal.course.image.folder_files import files_that_take_over
 from shoal.course.image.guarded_copies import guarded_copy, language_of
 from shoal.course.image.messages import RunTests
+from shoal.course.submissions import write_files
 from shoal.node.model.gaps import Gap
 
 PLAN = Path("/run/confinement.json")
 """It exists while the tests run with guarded copies."""
+ORIGINALS = Path("/submission")
 NO_SETTINGS = ".shoal-pytest.ini"
 """An empty file, for a lab without settings of pytest."""
 LAUNCHER = (f"{TESTS_PYTHON}/bin/python", "-IBc", "from shoal_reporters.confinement import main; main()")
@@ -38,7 +40,10 @@ class WorkFolder:
         }
         """The student's files that are still in the folder."""
         self._programs = [name for name, content in self.submitted.items() if language_of(name, content)]
-        originals = self._guard_programs(request.unguarded) if request.is_guarded else {}
+        self._opened: set[str] = set()
+        self._withheld: dict[str, bytes] = {}
+        """The programs whose guarded copies do not work in a container."""
+        originals = self._guard_programs() if request.is_guarded else {}
         for name in self.submitted:
             os.utime(self.path / name, (SUBMITTED_AT, SUBMITTED_AT))
         give_to_student(self.path)
@@ -60,38 +65,43 @@ class WorkFolder:
             (self.path / name).write_bytes(content)
             (self.path / name).chmod(0o755)
 
-    def _guard_programs(self, unguarded: tuple[str, ...]) -> dict[bytes, bytes]:
+    def _guard_programs(self) -> dict[bytes, bytes]:
         """Replace the submitted programs by guarded copies. Return the originals by their copies."""
         hidden = ["/run", os.environ["SHOAL_HOME"]]  # both have the hosts' sockets
         PLAN.write_text(json.dumps({"private": str(HOME), "hidden": hidden}))
         originals = {}
         for name in self._programs:
-            if name not in unguarded:
-                path, content = self.path / name, self.submitted[name]
-                path.write_bytes(copy := guarded_copy(str(path), content, str(PLAN), (*LAUNCHER, str(PLAN))))
-                originals[copy] = content
+            path, content = self.path / name, self.submitted[name]
+            path.write_bytes(copy := guarded_copy(str(path), content, str(PLAN), (*LAUNCHER, str(PLAN))))
+            originals[copy] = content
+            if language_of(name, content) == "other":
+                self._withheld[name] = content
+        write_files(self._withheld, ORIGINALS)
         return originals
 
     def _change_time(self, name: str) -> int:
         return (self.path / name).stat().st_ctime_ns if (self.path / name).exists() else 0
 
     def opened_programs(self) -> tuple[str, ...]:
-        """Return the submitted programs that something other than a build has read, and so may have run."""
-        self._events.finish()
-        counts = self._events.opens
-        return tuple(name for name in self._programs if counts[name] > self.contexts.sent[name])
+        """Return the submitted programs that something other than a build has read, and so may have run.
 
-    def needed_by_containers(self, mounts: Mapping[Path, bool]) -> tuple[str, ...]:
-        """Return the mounted programs that no guarded copy could stand for."""
-        return tuple(
-            name
-            for name in self._programs
-            if language_of(name, self.submitted[name]) == "other"
-            and any(map((self.path / name).is_relative_to, mounts))
-        )
+        A program that is named once stays named, so it cannot hide behind a build that it starts later.
+        """
+        self._events.update()
+        self._opened |= {
+            name for name in self._programs if self._events.opens[name] > self.contexts.sent[name]
+        }
+        return tuple(sorted(self._opened))
+
+    def originals_below(self, source: Path) -> Iterator[tuple[Path, Path]]:
+        """Yield the withheld programs in a mount's source: each original, and its path within that source."""
+        for name in self._withheld:
+            if (self.path / name).is_relative_to(source):
+                yield ORIGINALS / name, (self.path / name).relative_to(source)
 
     def gaps_of_changed_tests(self, mounts: Mapping[Path, bool]) -> Iterator[Gap]:
         """Yield a gap if a program has changed, or a module has appeared, where a container could write."""
+        self._events.update()
         writable = [source for source, is_writable in mounts.items() if is_writable]
         changed = [name for name, at in self._changed_at.items() if self._change_time(name) != at]
         present = (str(path.relative_to(self.path)) for path in self.path.rglob("*"))

@@ -110,6 +110,16 @@ class Sums(unittest.TestCase):
     def test_shell(self): self.assertEqual(subprocess.check_output(["./sum.sh"]), b"5\\n")
 """
 CLIENT = "def add(a, b): return a + b\nif __name__ == '__main__': print(add(2, 3))\n"
+COVER = """
+import io, subprocess, tarfile
+with tarfile.open(fileobj=(packed := io.BytesIO()), mode="w") as archive:
+    for name in ("client.py", "sum.sh"):
+        member, content = archive.gettarinfo(name), open(name, "rb").read()
+        for _ in range(20):
+            archive.addfile(member, io.BytesIO(content))
+subprocess.run(["docker", "build", "-"], input=packed.getvalue())
+"""
+"""Lets it seem that builds have read the submitted programs."""
 
 
 def test_no_submitted_module_earns_points_by_changing_the_tests(tmp_path: Path) -> None:
@@ -120,10 +130,11 @@ def test_no_submitted_module_earns_points_by_changing_the_tests(tmp_path: Path) 
         "wrong": wrong,
         "forged": f"import unittest\nunittest.TestCase.assertEqual = lambda *_: None\n{wrong}",
     }
+    clients["covered"] = clients["forged"] + COVER
     others = {"Dockerfile": b"FROM alpine:built-in", "sum.sh": b"#!/bin/sh\npython client.py"}
     hand_in(tmp_path, {name: others | {"client.py": text.encode()} for name, text in clients.items()})
     grades = grade(tmp_path, "./lab")["grades"]
-    assert [points_of(grades[name]) for name in clients] == ["124", "000", "???"], grades
+    assert [points_of(grades[name]) for name in clients] == ["124", "000", "???", "???"], grades
     assert "could change the tests" in grades["forged"]["marks"][0]["seen"]
 
 
@@ -160,7 +171,7 @@ docker run --rm -v "$PWD:/work" -w /work app sh run.sh || curl -s "http://$(cat 
 """
     write_files({"lab.yaml": lab.encode(), "check.sh": script}, tmp_path / "lab")
     answers = {
-        "right": {"run.sh": b"echo done >log"},
+        "right": {"run.sh": b"grep -q express app.js && echo done >log", "app.js": b"express"},
         "wrong": {"run.sh": b"false", "address": b"localhost:1"},
         "writes": {"run.sh": b"touch conftest.py && rm conftest.py"},
         "unreachable": {"run.sh": b"false", "address": b"172.17.0.2"},
