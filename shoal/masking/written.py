@@ -23,7 +23,7 @@ _ASSIGNMENTS = (
     re.compile(rf"""\b(?P<key>password|identified by) +(?=["']){_VALUE}""", re.IGNORECASE),
     re.compile(rf"\b(?P<key>Bearer) +{_VALUE}"),
 )
-_LOGIN = re.compile(r"""(?:://|(?<![^\s"'=]))[\w.%-]*:(?!//)(?P<password>[^\s/@"']+)@(?!sha256:)[\w\[]""")
+_LOGIN = re.compile(r"""(?<![\w.%-])[\w.%-]*:(?!//)(?P<password>[^\s/@"']+)@""")
 _VARIABLE = re.compile(r"\$\{\w+[}:?+-]|\$[A-Z_][A-Z\d_]*\b|\$\(|\{\{|<secret")
 _QUOTATION = re.compile(r'"((?:[^"\\]|\\.)*)(?:"|\\?\Z)', re.DOTALL)
 """Matches a text in quotes. Without a closing quote, it goes to the end of the message."""
@@ -33,7 +33,11 @@ _NAME_OF_A_VARIABLE = re.compile(r"[A-Z]+(_[A-Z\d]+)*\d?")
 
 def written_secrets(text: str) -> dict[str, str]:
     """Return the passwords and tokens in a text, each under a name that comes from its key."""
-    found = [("password", login["password"]) for login in _LOGIN.finditer(text)]
+    found = []
+    for login in _LOGIN.finditer(text):
+        # An image with a digest, or an id such as lost-write:set:ee58ebed@emptied, only looks like a login.
+        if text.endswith("://", 0, login.start()) or text.startswith("tcp(", login.end()):
+            found.append(("password", login["password"]))
     for pattern in _ASSIGNMENTS:
         for match in pattern.finditer(text):
             found.append((match["key"], match["double"] or match["single"] or match["bare"]))
@@ -52,7 +56,8 @@ def written_secrets(text: str) -> dict[str, str]:
 
 def without_written_secrets(text: str) -> str:
     """Return a text with its own passwords and tokens hidden, so that an error can quote it."""
-    for value in sorted(written_secrets(text).values(), key=len, reverse=True):
+    logins = [login["password"] for login in _LOGIN.finditer(text)]
+    for value in sorted([*written_secrets(text).values(), *logins], key=len, reverse=True):
         text = text.replace(value, HIDDEN)
     return text
 

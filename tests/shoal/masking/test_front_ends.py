@@ -236,7 +236,9 @@ def test_a_typo_in_a_password_of_a_compose_file(user, value):
     assert "<secret" in user.run("shoal", "try", "--service", "absent", "--", "true", codes=(2,))
 
 
-@pytest.mark.parametrize("setting", ["registry_mirror=ftp://me:{}@x", "container_environment=TOKEN={}"])
+@pytest.mark.parametrize(
+    "setting", ["registry_mirror=ftp://me:{}@x", "registry_mirror=me:{}@x", "container_environment=TOKEN={}"]
+)
 def test_a_wrong_setting(user, setting):
     written = setting.format(user.environment.pop("DB_PASSWORD"))
     assert "<secret>" in user.run("shoal", "up", "--set", written, codes=(1, 2))
