@@ -9,9 +9,9 @@ from shoal.trial.judge.experiment import judge_experiment
 from shoal.trial.judge.kinds import BROKEN_KINDS
 from shoal.trial.judge.views import (
     counts_in_view,
-    early_stops,
     has_new_finding,
     is_wait_measured,
+    may_stop_only_in_view,
     row_from_view,
 )
 from shoal.trial.plan.experiment import BESIDE_WAITS, Experiment, Method
@@ -149,7 +149,8 @@ class CopyWorker:
             return False
         if trial.has_unexamined_harm or self._may_view_be_broken(trial):
             return True
-        if not early_stops(trial.case) <= self._shared.repeats.real_stops:
+        repeats = self._shared.repeats
+        if may_stop_only_in_view(trial.case, repeats.habits_in_views, repeats.real_habits):
             return True
         return not counts_in_view(judgement, trial.case)
 
@@ -167,8 +168,8 @@ class CopyWorker:
         judgement = judge_experiment(trial.case)
         doubts = [undecided.reason for undecided in judgement.undecided if undecided.may_repeat]
         shared.schedule.finish(experiment)
-        if not self._has_view:
-            shared.repeats.real_stops |= early_stops(trial.case)
+        habits = shared.repeats.habits_in_views if self._has_view else shared.repeats.real_habits
+        habits.learn(trial.case)
         if doubts:
             self.copy.condition, self.copy.stage.is_doubted = "spoiled", True
         if self._needs_real_folders(trial, judgement):

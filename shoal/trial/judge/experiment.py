@@ -68,8 +68,10 @@ def _enforce_explanations(judgement: Judgement, case: Case) -> None:
     # Where the tests have objected, a control tells more than the calls do.
     objected = {harm.run.began for harm in unexplained}
     for doubled in find_doubled_writes(case):
-        if doubled.run.began not in objected:
-            _add_conclusion(judgement, judge_doubled_write(doubled, case), case)
+        conclusion, findings = judge_doubled_write(doubled, case), (*judgement.findings, *case.known.values())
+        is_answered = isinstance(conclusion, OpenQuestion) and any(map(conclusion.is_explained_by, findings))
+        if doubled.run.began not in objected and not is_answered:
+            _add_conclusion(judgement, conclusion, case)
 
 
 def _judge_observation(seen: records.Observation, case: Case) -> Iterator[Conclusion]:

@@ -3,14 +3,13 @@
 A view can make tests fail, and can make them do less. So it only ever shows that nothing new went wrong.
 The first copy therefore repeats each new finding, each pass with fewer requests than usual, and each failure
 that no failed request or job, stopped service or known wrong data explains. It also repeats tests that stop
-at a failed request, until they have stopped there in the user's folders, too.
+at a failed request, unless it knows that the view is not the reason.
 """
 
 from __future__ import annotations
 
 import itertools
-from dataclasses import replace
-from typing import TypeAlias
+from dataclasses import dataclass, field, replace
 
 from msgspec import structs
 
@@ -24,8 +23,6 @@ from shoal.trial.judge.experiment import judge_experiment
 from shoal.trial.judge.kinds import fails_run
 from shoal.trial.result import TESTS, ExperimentResultRow
 
-Stop: TypeAlias = tuple[Link, str]
-"""The link and the kind of a request after whose failure the tests have made no other request."""
 FAILED_IN_VIEW = "the tests failed on a further copy, whose files and output are not kept"
 WRONG_DATA_KINDS = ("unsafe-retry", "false-success", "repeated-job", "lost-job", "lasting-damage")
 _READ_FROM_CALLS = (
@@ -43,18 +40,35 @@ def has_new_finding(judgement: Judgement, case: Case) -> bool:
     return any(confirmed.finding.id not in case.known for confirmed in judgement.confirmed)
 
 
-def early_stops(case: Case) -> set[Stop]:
-    """Return the requests at whose trouble the whole command has ended, without its further requests."""
-    usual, stops = case.usual, set[Stop]()
-    for run in case.record.runs:
-        if not run.problem or run.only:
-            continue
-        troubled = itertools.dropwhile(usual.is_usual_answer, run.requests)
-        keys = set(map(usual.key_of, troubled))
-        is_short = len(last_attempts(run, usual)) < min(len(other.requests) for other in usual.runs)
-        if is_short and len(keys) == 1:
-            stops |= keys
-    return stops
+@dataclass
+class StopHabits:
+    """How the whole command has reacted to failed requests, in views or in the user's real folders."""
+
+    stops: set[tuple[Link, str]] = field(default_factory=set)
+    """The requests at whose trouble it has ended, without its further requests."""
+    goes_on: bool = False
+    """Whether it has made another request after a failed one, as a runner does for its next test."""
+
+    def learn(self, case: Case) -> None:
+        """Add the failed runs of an experiment."""
+        usual = case.usual
+        for run in case.record.runs:
+            if not run.problem or run.only:
+                continue
+            keys = set(map(usual.key_of, itertools.dropwhile(usual.is_usual_answer, run.requests)))
+            is_short = len(last_attempts(run, usual)) < min(len(other.requests) for other in usual.runs)
+            self.goes_on |= len(keys) > 1
+            if is_short and len(keys) == 1:
+                self.stops |= keys
+
+
+def may_stop_only_in_view(case: Case, in_views: StopHabits, in_real_folders: StopHabits) -> bool:
+    """Return whether tests have ended at a failed request, and might go on in the user's real folders."""
+    own = StopHabits()
+    own.learn(case)
+    if own.goes_on or in_views.goes_on or own.stops <= in_real_folders.stops:
+        return False
+    return in_real_folders.goes_on or not in_real_folders.stops
 
 
 def counts_in_view(judgement: Judgement, case: Case) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from shoal.trial.judge.recorder import ResultRecorder
-from shoal.trial.judge.views import Stop
+from shoal.trial.judge.views import StopHabits
 from shoal.trial.plan.experiment import Experiment
 from shoal.trial.plan.schedule import Schedule
 
@@ -15,8 +15,7 @@ class Repeats:
 
     def __init__(self, schedule: Schedule, recorder: ResultRecorder) -> None:
         self._schedule, self._recorder = schedule, recorder
-        self.real_stops: set[Stop] = set()
-        """Where the tests have ended early in the user's real folders, so that they may in a view."""
+        self.habits_in_views, self.real_habits = StopHabits(), StopHabits()
         self._from_views: dict[str, Experiment] = {}
         self._suspicions: dict[Experiment, Sequence[Experiment]] = {}
         """For each experiment that has shown harm in a view, the earlier ones that may have added to it."""

@@ -143,7 +143,11 @@ def check_pair(seed):
     for truth, planted in (("accepted", [known]), ("other bug", [other]), ("both bugs", [known, other])):
         result = project(*planted).tried(accepted=accepted, copies=3)
         description = f"{_describe(seed, project(*planted), result)}\n  accepted: {accepted}"
-        checks.append(Checked(truth, result.verdict.word, result.verdict.word == "failed", description))
+        doubled = [
+            seen for seen in result.unexplained if seen.id.endswith("repeated-write") and not seen.is_accepted
+        ]
+        is_named = result.verdict.word == "failed" or (bool(doubled) and not base.counts)
+        checks.append(Checked(truth, result.verdict.word, is_named, description))
     return checks
 
 
