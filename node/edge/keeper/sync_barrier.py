@@ -7,10 +7,13 @@ from __future__ import annotations
 
 import contextlib
 import socket
+from collections.abc import Callable
+from typing import TypeVar
 
 SYNC_SOCKET = "sync.sock"
 """Lies in the directory of a cluster while an experiment has private copies."""
 WAIT_S = 30.0
+Result = TypeVar("Result")
 
 
 def wait_for_folder_sync(path: str) -> None:
@@ -21,3 +24,11 @@ def wait_for_folder_sync(path: str) -> None:
         connection.settimeout(WAIT_S)
         connection.connect(path)
         connection.recv(1)
+
+
+def call_with_folders_in_step(path: str, call: Callable[[], Result]) -> Result:
+    """Make a call that finds all files written before it, and whose own files are there when it returns."""
+    wait_for_folder_sync(path)
+    result = call()
+    wait_for_folder_sync(path)
+    return result

@@ -37,7 +37,7 @@ from shoal.node.chaos.faults import FaultInjectionRequest
 from shoal.node.chaos.table import FaultCount
 from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.edge.grpc.client import NodeClient
-from shoal.node.edge.keeper.sync_barrier import wait_for_folder_sync
+from shoal.node.edge.keeper.sync_barrier import call_with_folders_in_step
 from shoal.node.errors import NodeError, TimedOut, Unavailable
 from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.delays import DelayTotals
@@ -91,8 +91,7 @@ class LiveTestbed:
         ``times_output``, nodes measure the delay with which they read each output line, for the judge.
         """
         cluster = require_live_cluster(name, "real time")
-        self._cluster, self.topology = cluster.name, cluster.topology
-        self.directory = cluster.directory
+        self._cluster, self.directory, self.topology = cluster.name, cluster.directory, cluster.topology
         self.configs = {entry.config.name: entry.config for entry in cluster.nodes}
         self.hosts = open_hosts(cluster)
         self._clients = {node: connect(host) for node, host in self.hosts.items()}
@@ -361,15 +360,9 @@ class LiveTestbed:
 
         If the call raises EngineApiError, return an Outcome with the code -1 and the error's message.
         """
-
-        def ask_with_files_in_step() -> Outcome:
-            wait_for_folder_sync(self.sync_barrier)
-            outcome = ask()
-            wait_for_folder_sync(self.sync_barrier)
-            return outcome
-
+        in_step = partial(call_with_folders_in_step, self.sync_barrier, ask)
         try:
-            return await asyncio.get_running_loop().run_in_executor(self._threads, ask_with_files_in_step)
+            return await asyncio.get_running_loop().run_in_executor(self._threads, in_step)
         except EngineApiError as error:
             is_late = error.status == TIMED_OUT and self.hosts[node].is_up()
             if is_late:
