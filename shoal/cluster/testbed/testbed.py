@@ -17,11 +17,11 @@ from types import TracebackType
 from typing import TypeVar
 
 from shoal.cluster.connections import connect_store
-from shoal.cluster.engine_client import TIMED_OUT, EngineApiError, EngineClient, timeout_of_stop
+from shoal.cluster.engine_client import EngineApiError, EngineClient, timeout_of_stop
 from shoal.cluster.hosts.host import freeze_together, open_hosts
 from shoal.cluster.live import idle_nodes
 from shoal.cluster.record import ClusterError, ClusterTimedOut, require_live_cluster
-from shoal.cluster.testbed import attached, store_members, tunnels
+from shoal.cluster.testbed import attached, node_clients, store_members, tunnels
 from shoal.cluster.testbed.crash_logs import NodeCrashLogScanner
 from shoal.cluster.testbed.disks import LiveDiskFaultInjector
 from shoal.cluster.testbed.injected_faults import NodeFaultTracker
@@ -39,7 +39,6 @@ from shoal.node.disk_faults.ext4 import DiskModel
 from shoal.node.edge.grpc.client import NodeClient
 from shoal.node.edge.keeper.sync_barrier import call_with_folders_in_step
 from shoal.node.errors import NodeError, TimedOut, Unavailable
-from shoal.node.interfaces import NodeUnreachable
 from shoal.node.model.delays import DelayTotals
 from shoal.node.model.gaps import Gap, GapLog
 from shoal.node.model.output_events import Named
@@ -47,7 +46,7 @@ from shoal.scenario.docker.commands import COMMAND_S
 from shoal.scenario.invariants.snapshot import SwarmSnapshot
 from shoal.scenario.schema import model
 from shoal.scenario.worlds.channel import ExecStreams
-from shoal.scenario.worlds.engine_api import CommandNotStarted, interactive_exec_request, parse_exec_id
+from shoal.scenario.worlds.engine_api import interactive_exec_request, parse_exec_id
 from shoal.scenario.worlds.testbed import (
     DataFolderFaultInjector,
     Outcome,
@@ -273,12 +272,7 @@ class LiveTestbed:
                 raise error
 
     async def fault_counts(self, node: str) -> Sequence[FaultCount]:
-        if node in self._killed or node in self._paused:
-            return ()
-        try:
-            return await self._clients[node].fault_counts()
-        except NodeUnreachable:
-            return ()
+        return await node_clients.read_fault_counts(dict(self.reachable_node_clients()).get(node))
 
     async def read_delays(self, node: str) -> DelayTotals | None:
         return await read_delays(dict(self.reachable_node_clients()).get(node))
@@ -364,12 +358,7 @@ class LiveTestbed:
         try:
             return await asyncio.get_running_loop().run_in_executor(self._threads, in_step)
         except EngineApiError as error:
-            is_late = error.status == TIMED_OUT and self.hosts[node].is_up()
-            if is_late:
-                self.crash_logs.gaps.record(
-                    Gap("trouble", f"{node} has not answered in time", timeouts.REMEDY)
-                )
-            return Outcome(-1, str(error), is_unsent=isinstance(error, CommandNotStarted), is_late=is_late)
+            return node_clients.outcome_of_error(error, self.hosts[node], self.crash_logs.gaps)
 
     # -- observing --------------------------------------------------------------------------------
 
