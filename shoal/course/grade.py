@@ -31,6 +31,8 @@ class ConditionOutcome(NamedTuple):
     """A likely cause of the failure. If ``why`` is empty, the condition's own `hint` is shown instead."""
     look: str = ""
     """The shell command that shows the packet at which the condition has failed."""
+    is_suspect: bool = False
+    """Whether it is undecided because it passes only while submitted code can change the tests."""
 
 
 def failed_condition_verdict(seen: str, subject: str = "") -> Verdict:
@@ -55,6 +57,8 @@ class LabCheckResult(msgspec.Struct, frozen=True):
     """A likely cause of the failure. Unlike ``why`` and ``seen``, it is a guess."""
     look: str = ""
     """The shell command that shows the lost or the wrongly delivered packet."""
+    is_suspect: bool = False
+    """Whether it is undecided because it passes only while submitted code can change the tests."""
 
     @property
     def points(self) -> int:
@@ -200,7 +204,7 @@ def _grade_check(check: LabCheck, answers: Mapping[str, str], examine: Examine) 
     for number, condition in enumerate(check.conditions, 1):
         fact = condition.fact
         outcome = _check_written_answer(condition, answers.get(fact, "")) if fact else examine(condition)
-        verdict, why, replay, hint, look = outcome
+        verdict, why, replay, hint, look, is_suspect = outcome
         if verdict.findings:
             seen = _truncate(verdict.findings[0].sentence)
             failed = LabCheckResult(
@@ -214,6 +218,7 @@ def _grade_check(check: LabCheck, answers: Mapping[str, str], examine: Examine) 
             mark = LabCheckResult(
                 check.name, check.points, "not checked", UNDECIDED, seen, replay, undecided=True, hint=hint
             )
+            mark = msgspec.structs.replace(mark, is_suspect=is_suspect)
     return mark
 
 

@@ -96,9 +96,13 @@ class ImageGrader:
         subject = "The test command" if condition.test == WHOLE_COMMAND else f"The test {condition.test}"
         why = "" if condition.why else f"{subject} must pass."
         gaps = [*self._gaps(ended.gaps), *self._gaps_of_tests]
-        if verdict and ended.opened_programs:
-            gaps += self._doubts_about_pass(condition.test, ended)
-        return self._outcome(verdict, why, gaps, ended.troubles, condition)
+        doubts = (
+            list(self._doubts_about_pass(condition.test, ended)) if verdict and ended.opened_programs else []
+        )
+        outcome = self._outcome(verdict, why, [*gaps, *doubts], ended.troubles, condition)
+        # If Shoal has had trouble, that may be why the test has not passed again.
+        is_suspect = bool(doubts) and not ended.troubles and not any(gap.may_cause_failure for gap in doubts)
+        return outcome._replace(is_suspect=is_suspect)
 
     def _doubts_about_pass(self, test: str, ended: TestsEnded) -> Iterator[Gap]:
         """Yield a gap unless a test also passes while no submitted program can touch it."""

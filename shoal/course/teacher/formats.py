@@ -33,7 +33,8 @@ def as_gradescope_json(grade: Grade) -> str:
     """Return a grade as Gradescope's results.json (gradescope/autograder_samples, docs/specs.md).
 
     All feedback is marked as plain text, never as HTML. An undecided check has neither a score nor a status.
-    Its grade has no total either, because Gradescope would record the undecided points as lost.
+    Its grade has no total either, because Gradescope would record the undecided points as lost. Only points
+    that a submission may have forged are left out of a total, until the teacher awards them.
     """
     tests = [
         {
@@ -51,8 +52,9 @@ def as_gradescope_json(grade: Grade) -> str:
         }
         for number, mark in enumerate(grade.marks, 1)
     ]
+    has_total = all(mark.is_suspect for mark in grade.marks if mark.undecided)
     whole = {
-        **({} if grade.needs_review else {"score": grade.points}),
+        **({"score": grade.points} if has_total else {}),
         "output": _notice_and_notes(grade),
         "output_format": "text",
         "tests": tests,

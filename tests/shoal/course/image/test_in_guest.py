@@ -136,6 +136,7 @@ def test_no_submitted_module_earns_points_by_changing_the_tests(tmp_path: Path) 
     grades = grade(tmp_path, "./lab")["grades"]
     assert [points_of(grades[name]) for name in clients] == ["124", "000", "???", "???"], grades
     assert "could change the tests" in grades["forged"]["marks"][0]["seen"]
+    assert json.loads((tmp_path / "grades/forged/results.json").read_text())["score"] == 0
 
 
 def test_an_image_that_the_tests_build_again_has_only_her_own_files(tmp_path: Path) -> None:
