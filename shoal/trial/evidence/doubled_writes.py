@@ -108,7 +108,9 @@ class DoubledWriteFinder:
         unawaited = {
             (site.link, site.kind)
             for site in baseline.usual.sites
-            if site.kind and site.is_write and not (site.parent or site.is_fixture)
+            if (site.kind or site.link.caller in baseline.workers)
+            and site.is_write
+            and not (site.parent or site.is_fixture)
             if site.link.caller not in baseline.testers or site.link.callee in baseline.stores_of_tests
         }
 
@@ -157,9 +159,23 @@ class DoubledWriteFinder:
         effect = second_effect(retry, self.run, usual)
         if effect is SecondEffect.NONE:
             return None
+        is_unread_job = not (first.kind or site.parent)
+        if is_unread_job and effect is not SecondEffect.OTHER_DATA and self._is_queue_or_read_back(first):
+            return None
         return DoubledWrite(
             run=self.run, writes=retry, sent=sent, site=site, effect=effect, is_of_second_job=work.hit is None
         )
+
+    def _is_queue_or_read_back(self, write: Call) -> bool:
+        """Return whether a job's unread call may be an acknowledgment, or goes where the tests look."""
+        baseline = self.baseline
+        sites = [site for site in baseline.usual.sites if site.link.callee == write.callee]
+        if any(site.is_blocking or (site.is_awaited and not site.serves_write) for site in sites):
+            return True
+        is_polled = any(
+            message.mark.callee == write.callee for message in baseline.idle.get(write.caller, ())
+        )
+        return is_polled or any(call.is_push and link_of(call) == link_of(write) for call in baseline.calls)
 
     def _repeated_calls(self, retry: Retry) -> Retry:
         """Return the outermost calls that were made twice. A callee has only served its caller's retry."""
@@ -181,7 +197,7 @@ class DoubledWriteFinder:
         if not write.kind:
             on_connection = (call for call in self.calls if call.connection is write.connection)
             is_handshake = write.connection.protocol is CallProtocol.TLS and next(on_connection) is write
-            return is_handshake or not site.is_awaited
+            return is_handshake or not (site.is_awaited or (not site.parent and not self.run.problem))
         # A queue's library keeps its books with scripts, on the server at which its worker waits for jobs.
         waits = (call for call in self.baseline.calls if call.is_blocking and is_work(call))
         is_of_queue = not site.parent and link_of(write) in set(map(link_of, waits))

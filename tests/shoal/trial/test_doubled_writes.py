@@ -8,7 +8,8 @@ import pytest
 from shoal.trial.report.summary import try_report_lines
 from tests.shoal.trial.applications import Client, Queueing, Web, new_name, notes, request, store, worker
 from tests.shoal.trial.simulated import Service, exact_ids_of, unexplained_of
-from tests.tools.known_truth.projects.model import PAYMENT_STYLES, ROLLBACKS, Checkout, Payment
+from tests.tools.known_truth.projects.build import Project
+from tests.tools.known_truth.projects.model import PAYMENT_STYLES, ROLLBACKS, Checkout, Handler, Payment
 from tests.tools.known_truth.projects.payments import project_of
 
 CHARGE = "unexplained:web:bank:POST-charges@POST-notes-_:repeated-write"
@@ -93,6 +94,12 @@ async def without_a_look(connect):
 def test_a_job_that_comes_twice_is_judged_by_its_writes(experiment, write, found):
     project = notes(Queueing.service(attempts=2), without_a_look, {"worker": worker(write)})
     assert exact_ids_of(project.tried(experiment)) == found
+
+
+@pytest.mark.parametrize(("write", "word"), [("append", "undecided"), ("add", "passed")])
+def test_a_read_shows_what_a_job_has_doubled_in_an_unread_protocol(write, word):
+    project = Project((("job", Handler(((write, "fail"),), is_job=True)),), protocol="unread", counts=False)
+    assert project.tried("worker -> store: kill*", "worker -> store: lose reply to*").verdict.word == word
 
 
 def test_a_late_reply_doubles_a_write():
