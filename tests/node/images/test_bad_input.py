@@ -207,7 +207,7 @@ def test_a_full_disk_ends_a_pull_or_build_and_leaves_nothing(
             shoal up -d --hosts 1 --no-swarm --no-broker; trap 'shoal down' EXIT
             fails docker pull {large.address}/a; fails docker pull {dense.address}/a
             printf 'FROM host\\nRUN head -c 12M /dev/zero >a' | fails docker build -
-            echo "left: $(find layers -type f ! -path '*/documents/*'; docker ps -aq)."  # but a cache
+            echo "left: $(find layers/ids-* -type f ! -path '*/documents/*'; docker ps -aq)."  # a cache
             printf 'FROM host\\nRUN head -c 1M /dev/zero >a' | docker build -
         """)
     assert said.count("no space left on device for") == 3
