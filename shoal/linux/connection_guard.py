@@ -46,6 +46,15 @@ _ADDRESS_BYTES_MAX = 128
 _IP_ADDRESS = {socket.AF_INET: slice(4, 8), socket.AF_INET6: slice(8, 24)}
 """Where sockaddr_in and sockaddr_in6 have it."""
 _REAP_MS = 1000
+_GROUP_SIGNALS = (
+    signal.SIGHUP,
+    signal.SIGINT,
+    signal.SIGQUIT,
+    signal.SIGTERM,
+    signal.SIGUSR1,
+    signal.SIGUSR2,
+)
+"""A script may send these to its whole group, as `kill 0` does, and survive them itself."""
 
 
 class Rules(NamedTuple):
@@ -80,6 +89,8 @@ def main() -> NoReturn:
     rules, command = Rules(*json.loads(sys.argv[1])), sys.argv[2:]
     group, (code_reader, code_writer) = os.getpgrp(), os.pipe()
     if os.fork():
+        for number in _GROUP_SIGNALS:
+            signal.signal(number, signal.SIG_IGN)
         os.close(code_writer)
         os._exit((os.read(code_reader, 1) or bytes([CANNOT_GUARD]))[0])
     os.close(code_reader)

@@ -91,7 +91,12 @@ if not os.fork():
 
 @pytest.mark.parametrize(
     ("command", "code"),
-    [(("sh", "-c", "exit 7"), 7), (("sh", "-c", "kill -PIPE $$"), 141), (("no-such-program",), 127)],
+    [
+        (("sh", "-c", "trap : TERM INT; kill 0; kill -INT 0; exit 3"), 3),
+        (("sh", "-c", "exit 7"), 7),
+        (("sh", "-c", "kill -PIPE $$"), 141),
+        (("no-such-program",), 127),
+    ],
 )
 def test_the_exit_code_is_that_of_the_command(guarded, command, code):
     assert guarded(*command).returncode == code
