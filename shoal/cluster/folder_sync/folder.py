@@ -59,6 +59,8 @@ class SyncedFolder:
         """Why one of her changes has not reached the copy."""
         self._began_ns = time.time_ns() - CLOCK_LAG_NS
         self._hers: set[str] = set()
+        self._her_edits: dict[str, Entry] = {}
+        """Her old files as she has changed them, by which they are known if she moves them."""
         self._made: set[str] = set()
         """The paths that have arrived in her folder."""
         self._own_writes: set[str] = set()
@@ -96,7 +98,9 @@ class SyncedFolder:
                 self.sweep()
             elif tree in (self.real, self.copy) and path.partition("/")[0] == self.top:
                 masks.setdefault(path, [0, 0])[tree is self.copy] |= mask
-        for path, (_, in_copy) in masks.items():
+        for path, (in_real, in_copy) in masks.items():
+            if in_real & (inotify.DELETE | inotify.MOVED_TO):  # a new file may get its inode
+                self._her_edits.pop(path, None)
             if in_copy & inotify.CLOSE_WRITE and path in self._own_writes:
                 self._own_writes.remove(path)
             elif in_copy & inotify.CLOSE_WRITE and path in self._hers:
@@ -247,7 +251,7 @@ class SyncedFolder:
         if not is_changed:
             self.changed.discard(path)
             if watch := self._read_watches.pop(path, None):
-                self._watches.remove(watch)
+                self._watches.remove(self.real, watch)
         elif path not in self.changed:
             self.changed.add(path)
             self.belonging.set_written(path)
@@ -290,8 +294,11 @@ class SyncedFolder:
         copy = self.copy.entry(path)
         # An old file under a new name is still hers, and so is the journal of her own running server.
         is_old = real.modified_ns < self._began_ns or real.owner[0] != self._user
+        is_old = is_old or path in self._hers or real in self._her_edits.values()
         if self._protects and not is_folder(real) and (is_old or self.belonging.files_named_in(path)):
             self._hers.add(path)
+            if real.modified_ns >= self._began_ns:
+                self._her_edits[path] = real
         if is_folder(real):
             if copy is None:
                 self.copy.make_folder(path, real)
@@ -346,7 +353,10 @@ class SyncedFolder:
         if is_folder(copy):
             self.real.make_folder(path, copy)
         elif is_file(real) and is_file(copy) and was_same_inode:
-            self.real.rewrite_from(self.copy, path, copy)
+            try:
+                self.real.rewrite_from(self.copy, path, copy)
+            finally:  # what a full disk has left of it is no change of hers
+                self.seen[path] = self.real.entry(path), copy
         elif not self.real.link_from(self.copy, path, replaces=real is not None):
             self.real.copy_from(self.copy, path, copy, replaces=real is not None)
         self.seen[path] = self.real.entry(path), copy

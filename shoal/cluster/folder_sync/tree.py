@@ -177,10 +177,14 @@ class Tree:
                 os.symlink(os.readlink(origin), name)
                 return
             with source.opened(path, os.O_RDONLY | os.O_NONBLOCK) as read, open(name, "xb") as written:
-                with suppress(OSError):
-                    os.fchown(written.fileno(), *entry.owner)
-                os.fchmod(written.fileno(), stat.S_IMODE(entry.mode))
-                _copy_content(read, written.fileno(), data_extents(read), entry)
+                try:
+                    with suppress(OSError):
+                        os.fchown(written.fileno(), *entry.owner)
+                    os.fchmod(written.fileno(), stat.S_IMODE(entry.mode))
+                    _copy_content(read, written.fileno(), data_extents(read), entry)
+                except OSError:
+                    os.unlink(name)  # or the part would count as a new version, and replace the whole
+                    raise
 
     def rewrite_from(self, source: Tree, path: str, entry: Entry) -> None:
         """Copy a file of another tree into the inode that its path has here, which programs may have open."""

@@ -30,7 +30,8 @@ class Watches:
         self.queue: inotify.Inotify | None = None
         with suppress(OSError):
             self.queue = inotify.Inotify()
-        self._paths: dict[int, tuple[Tree, str]] = {}
+        self._paths: dict[int, dict[Tree, str]] = {}
+        """The kernel has one watch for each inode, and trees can overlap, as those of two mounts do."""
 
     def __len__(self) -> int:
         return len(self._paths)
@@ -44,12 +45,15 @@ class Watches:
                 watch = self.queue.add(opened, mask)
         except OSError:
             return None
-        self._paths[watch] = tree, path  # a renamed folder keeps its number
+        self._paths.setdefault(watch, {})[tree] = path  # a renamed folder keeps its number
         return watch
 
-    def remove(self, watch: int) -> None:
-        """End a watch, and drop its waiting events."""
-        if self.queue is not None and watch in self._paths:
+    def remove(self, tree: Tree, watch: int) -> None:
+        """End a watch of a tree, and drop its waiting events."""
+        if self.queue is None or watch not in self._paths:
+            return
+        self._paths[watch].pop(tree, None)
+        if not self._paths[watch]:
             del self._paths[watch]
             self.queue.remove(watch)
 
@@ -60,6 +64,6 @@ class Watches:
                 yield Change(None, "", event.mask)
             elif event.mask & inotify.IGNORED:
                 self._paths.pop(event.watch, None)
-            elif event.watch in self._paths:
-                tree, path = self._paths[event.watch]
-                yield Change(tree, posixpath.join(path, event.name) if event.name else path, event.mask)
+            else:
+                for tree, path in self._paths.get(event.watch, {}).items():
+                    yield Change(tree, posixpath.join(path, event.name) if event.name else path, event.mask)

@@ -1,5 +1,6 @@
 """Containers work on a copy of her folder: old files stay as they are, and new files arrive."""
 
+import errno
 import os
 import random
 import shutil
@@ -12,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from shoal.cluster.folder_sync import client, filling, kept, server
+from shoal.cluster.folder_sync import client, filling, kept, server, tree
 from shoal.cluster.folder_sync.client import FolderSync
 from shoal.node.edge.keeper.sync_barrier import wait_for_folder_sync
 from tests.support.waiting import TIMEOUT_S
@@ -231,3 +232,54 @@ def test_only_the_newest_copies_are_kept_but_no_running_or_older_kind(tmp_path, 
         run.close(is_needed=True)
     assert set(tmp_path.iterdir()) == {earlier, running.folder, ended[-1].folder, ended[-2].folder}
     running.close(is_needed=False)
+
+
+def test_her_changes_reach_each_of_several_mounts_in_one_folder(run):
+    real, conf = run.start({"conf": "old", "in/a": "1", "out/b": "2"}, run.real / "conf")
+    _, inbox = run.start(source=real / "in")
+    run.start(source=real / "out")
+    (real / "in").rename(real / "away")
+    write(real, {"conf": "edited", "in/new": "3"})
+    run.wait()
+    assert (conf.read_text(), files_of(inbox)) == ("edited", {"new": "3"})
+
+
+def test_settings_that_list_test_suites_are_no_report(run):
+    settings = '<?xml version="1.0"?>\n<phpunit colors="{}">\n<testsuites>\n</testsuites>\n</phpunit>'
+    report = '\ufeff<?xml version="1.0"?>\n<!DOCTYPE coverage SYSTEM "c.dtd">\n<!-- a -->\n<coverage n="{}"/>'
+    real, copy = run.start({"phpunit.xml": settings.format(1), "coverage.xml": report.format(1)})
+    write(copy, {"phpunit.xml": settings.format(2), "coverage.xml": report.format(2)})
+    run.wait()
+    assert files_of(real) == {"phpunit.xml": settings.format(1), "coverage.xml": report.format(2)}
+
+
+@pytest.mark.parametrize("has_arrived", [False, True])
+def test_a_new_file_stays_whole_in_the_copy_if_her_disk_is_full(tmp_path, monkeypatch, has_arrived):
+    def fill_disk(read, written, *_):
+        os.write(written, os.pread(read, 2, 0))
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    (real := tmp_path / "data").mkdir()
+    sync = server.SyncServer(tmp_path, delivers=True)
+    monkeypatch.setattr(tree.Tree, "link_from", lambda *_, **__: False)  # as between two disks
+    write(copy := Path(sync.provide(str(real), [])["copy"]), {"export": "a"})
+    if has_arrived:
+        sync.catch_up()
+    write(copy, {"export": "all rows"})
+    with monkeypatch.context() as full_disk:
+        full_disk.setattr(tree, "_copy_content", fill_disk)
+        sync.catch_up()
+    sync.finish()
+    assert files_of(copy) == {"export": "all rows"}
+    assert (real / "export").exists() == has_arrived
+
+
+def test_a_file_that_she_has_edited_and_then_moved_is_still_hers(run):
+    real, copy = run.start({"notes/draft": "old"})
+    write(real, {"notes/draft": "edited"})
+    run.wait()
+    (real / "notes").rename(real / "texts")
+    run.wait()
+    write(copy, {"texts/draft": "by the service"})
+    run.sync.finish()
+    assert files_of(real) == {"texts/draft": "edited"}
