@@ -356,7 +356,7 @@ declared:
       check:
         --json: [flag]
         --name: [$SHOAL_CLUSTER, = default, value]
-        --seeds: [= 1, value]
+        --seeds: [value]
       hint:
         '#1': [= 1, value]
         --json: [flag]
@@ -3698,7 +3698,7 @@ declared:
           earliest: [= False]
           every_key: [= False]
           model: ['#2', required]
-          must_read: [= False]
+          must_read: [= True]
           operations: ['#1', required]
           steps_max: [= 1000000]
       never:
