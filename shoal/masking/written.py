@@ -11,7 +11,7 @@ from shoal.masking.vocabulary import is_ordinary_phrase
 HIDDEN = "<secret>"
 LENGTH_MIN = 6
 _KEY = (
-    r"[\w.-]{0,40}(?:passw(?:or)?d|requirepass|masterauth|secret|token|[_.-]pass"
+    r"[\w.-]{0,40}(?:passw(?:or)?d|requirepass|masterauth|secret|token|(?<![a-z])pass"
     r"|(?:api|access|secret)[_.-]?key)"
 )
 """Matches only the keys that leave no doubt: in a file, `key` and `auth` mostly mean something else."""
@@ -22,7 +22,13 @@ _ASSIGNMENTS = (
     re.compile(rf"^[ \t]*(?P<key>{_KEY})[ \t]+{_VALUE}[ \t\r]*$", re.IGNORECASE | re.MULTILINE),
     re.compile(rf"""\b(?P<key>password|identified by) +(?=["']){_VALUE}""", re.IGNORECASE),
     re.compile(rf"\b(?P<key>Bearer) +{_VALUE}"),
+    re.compile(rf"\blogin +\S+ +(?P<key>password) +{_VALUE}"),  # as in .netrc
+    re.compile(rf"\b(?P<key>mysql\w*|mariadb[\w-]*) [^\n;|&]{{0,200}}?(?<!\S)-p{_VALUE}"),
+    re.compile(rf"\b(?P<key>redis-cli|valkey-cli) [^\n;|&]{{0,200}}?(?<!\S)-a +{_VALUE}"),
+    re.compile(rf"\b(?P<key>curl) [^\n;|&]{{0,200}}?(?<!\S)(?:-u|--user) +[\w.@-]+:{_VALUE}"),
+    re.compile(rf"^(?P<key>[\w.*-]+):(?:\d+|\*):[\w*-]+:[\w*-]+:{_VALUE}$", re.MULTILINE),  # as in .pgpass
 )
+_XML_ELEMENT = re.compile(rf"<(?P<key>{_KEY})>\s*(?P<value>[^<\s]+)\s*</", re.IGNORECASE)
 _LOGIN = re.compile(r"""(?<![\w.%-])[\w.%-]*:(?!//)(?P<password>[^\s/@"']+)@""")
 _VARIABLE = re.compile(r"\$\{\w+[}:?+-]|\$[A-Z_][A-Z\d_]*\b|\$\(|\{\{|<secret")
 _QUOTATION = re.compile(r'"((?:[^"\\]|\\.)*)(?:"|\\?\Z)', re.DOTALL)
@@ -38,6 +44,7 @@ def written_secrets(text: str) -> dict[str, str]:
         # An image with a digest, or an id such as lost-write:set:ee58ebed@emptied, only looks like a login.
         if text.endswith("://", 0, login.start()) or text.startswith("tcp(", login.end()):
             found.append(("password", login["password"]))
+    found += [(element["key"], element["value"]) for element in _XML_ELEMENT.finditer(text)]
     for pattern in _ASSIGNMENTS:
         for match in pattern.finditer(text):
             found.append((match["key"], match["double"] or match["single"] or match["bare"]))

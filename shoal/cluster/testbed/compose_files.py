@@ -18,7 +18,7 @@ import yaml
 
 from shoal.cluster.live import compose_binary
 from shoal.cluster.testbed.env_file import env_file_options, env_files_in, utf8_env_files
-from shoal.masking.written import safe_to_show
+from shoal.masking.written import HIDDEN, safe_to_show
 from shoal.node.text import decode_text
 from shoal.scenario.docker.commands import last_line
 from shoal.scenario.worlds.testbed import Unsupported
@@ -119,7 +119,10 @@ def run_compose_config(
 
 def describe_compose_error(stderr: str, written: str) -> str:
     """Return why `docker compose config` has failed on files with the text ``written``, without secrets."""
-    return last_line(safe_to_show(stderr, written))
+    lines = [line.strip() for line in safe_to_show(stderr, written).splitlines() if line.strip()]
+    if len(lines) > 1 and HIDDEN in lines[-1]:  # the lines before a quoted value say what is wrong with it
+        return " ".join(line for line in lines[-3:] if "level=warning" not in line)
+    return last_line("\n".join(lines))
 
 
 def read_env_files(files: Sequence[Path], variables: Mapping[str, str]) -> dict[str, str]:

@@ -56,6 +56,12 @@ def _platform_ids(submissions: Mapping[str, Submission]) -> dict[str, str]:
     return {name: submission.platform_id for name, submission in submissions.items()}
 
 
+SUPERSEDED = (
+    "the grade stays that of a submission that you have graded after this one. "
+    "To grade this one again, delete the student's folder among the grades."
+)
+
+
 @dataclass(frozen=True, slots=True)
 class ClassGrader:
     """Grades the submissions of a class. The fields are the options of `shoal grade`."""
@@ -93,15 +99,21 @@ class ClassGrader:
 
         def grade_submission(name: str) -> tuple[str, Grade, bool]:
             job, refusal = self._prepare_job(submissions[name], submissions.values())
+            kept, source = folder.read_grade(name), sorted(submissions[name].paths.values())
             if refusal:
                 grade = msgspec.structs.replace(
                     job.make_grade_with_checks_skipped(str(refusal)), digest="refused"
                 )
-            elif (kept := folder.read_grade(name)) is not None and kept.digest == job.cache_key:
+            elif kept is not None and folder.is_superseded(name, source, job.files):
+                return name, msgspec.structs.replace(kept, remarks=(*kept.remarks, SUPERSEDED)), False
+            elif kept is not None and kept.digest == job.cache_key:
+                folder.record_submission(name, source, job.files)
                 return name, kept, False
             else:
                 grade = grade_with_possible_seeds(job, run)
             folder.write_grade(name, grade)
+            if not refusal:
+                folder.record_submission(name, source, job.files)
             return name, grade, True
 
         folder.check_usable()

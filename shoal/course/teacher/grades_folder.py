@@ -9,6 +9,8 @@ GRADES/.shoal-*, STUDENT/.shoal-*                                   for Shoal: w
 
 from __future__ import annotations
 
+import hashlib
+import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -38,6 +40,9 @@ GENERATED_TABLE = ".shoal-grades.csv"
 """The table without the teacher's edits."""
 LAB = ".shoal-lab"
 """Has the name of the lab's folder, since a copy of a lab can keep its title."""
+SUBMISSIONS = ".shoal-submissions"
+"""Lies in a student's folder, and has a line for each submission that was graded, the latest last."""
+SUBMISSIONS_MAX = 100
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,6 +93,27 @@ class GradesFolder:
         """Write the files of the student with the folder ``name``."""
         (self.path / name).mkdir(exist_ok=True)
         write_generated_files(self.path / name, _student_files(grade))
+
+    def record_submission(self, name: str, source: Sequence[Path], files: Mapping[str, bytes]) -> None:
+        """Record that the grade in the folder ``name`` is that of these files, which lay in ``source``."""
+        new = _line_for_submission(source, files)
+        lines = [*(line for line in self._read_submissions(name) if line != new), new]
+        replace_content(self.path / name / SUBMISSIONS, "\n".join(lines[-SUBMISSIONS_MAX:]).encode())
+
+    def is_superseded(self, name: str, source: Sequence[Path], files: Mapping[str, bytes]) -> bool:
+        """Return whether a submission was graded before, and one from another place after it.
+
+        Files that have changed in their place are the latest work, even if they have changed back.
+        """
+        line, lines = _line_for_submission(source, files), self._read_submissions(name)
+        if line not in lines:
+            return False
+        (place, content), (last_place, last_content) = line.split(), lines[-1].split()
+        return place != last_place and content != last_content
+
+    def _read_submissions(self, name: str) -> list[str]:
+        file = self.path / name / SUBMISSIONS
+        return file.read_text("utf-8").splitlines() if file.exists() else []
 
     def write_summary(
         self, grades: Mapping[str, Grade], ids: Mapping[str, str], remarks: Sequence[str]
@@ -171,6 +197,12 @@ def _renew_table(former: Table, grades: Mapping[str, Grade], ids: Mapping[str, s
     )
     table = Table.parse(formats.as_csv({name: grades[name] for name in order}, {**known_ids, **ids}))
     return Table(table.columns, former.rows | table.rows)
+
+
+def _line_for_submission(source: Sequence[Path], files: Mapping[str, bytes]) -> str:
+    """Return the digests of a submission's place and of its content."""
+    parts = [os.fsencode(path.absolute()) for path in source], sorted(files.items())
+    return " ".join(hashlib.sha256(msgspec.msgpack.encode(part)).hexdigest() for part in parts)
 
 
 def _student_files(grade: Grade) -> dict[str, bytes]:

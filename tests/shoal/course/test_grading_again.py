@@ -3,13 +3,14 @@
 import csv
 import json
 import shutil
+import subprocess
 import zipfile
 
 import pytest
 
 from shoal.course.loading.load import load
 from shoal.course.teacher.autograder import write_autograder
-from tests.shoal.course.handing_in import contents, hand_in
+from tests.shoal.course.handing_in import GRADE, contents, hand_in
 from tests.shoal.course.small_lab import LAB, WRONG_PROGRAM, grade_class, rows_of, work_of, write_lab
 
 pytestmark = pytest.mark.slow
@@ -139,3 +140,15 @@ def test_an_autograder_replaces_only_an_unedited_one(tmp_path):
         archive.writestr("mine", "")
     with zipfile.ZipFile(write_autograder(file, [], path)) as archive:
         assert "mine" in archive.namelist()
+
+
+def test_the_first_submissions_do_not_replace_late_work(lab):
+    place = lab.parent
+    late = shutil.copytree(place / "class/Zoë", place / "late/Zoë")
+    (late / "main.py").write_bytes(work_of(lab, "Zoë")["main.py"])
+    subprocess.run([*GRADE, str(lab), "late"], cwd=place, check=True, capture_output=True)
+    assert any("Zoë: the grade stays" in remark for remark in grade_class(lab))
+    assert rows_of(lab)["Zoë"]["points"] == "3"
+    shutil.rmtree(next((place / "grades").glob("zo*")))
+    grade_class(lab)
+    assert rows_of(lab)["Zoë"]["points"] == "2"

@@ -251,6 +251,12 @@ def test_a_wrong_setting(user, setting):
         ({"healthcheck": {"test": "psql postgres://app:CANARY@db/shop"}}, ""),
         ({"volumes": ["./conf/app.conf:/app.conf"]}, "port 6379\nrequirepass CANARY\n"),
         ({"volumes": ["./conf:/conf"]}, '{"db": {"password": "CANARY"}}'),
+        ({"command": "mysql -uroot -pCANARY"}, ""),
+        ({"command": "curl -s -u admin:CANARY db"}, ""),
+        ({"volumes": ["./conf:/conf"]}, "<db><password>CANARY</password></db>"),
+        ({"volumes": ["./conf:/conf"]}, "db:\n  pass: CANARY\n"),
+        ({"volumes": ["./conf:/conf"]}, "db:5432:app:app:CANARY\n"),
+        ({"volumes": ["./conf:/conf"]}, "machine db login app password CANARY\n"),
         ({"volumes": [".:/app"]}, "CREATE USER app WITH PASSWORD 'CANARY';"),
     ],
 )

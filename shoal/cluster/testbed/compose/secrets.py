@@ -25,7 +25,7 @@ MOUNTED_FILES_MAX = 200
 """How many configuration files are read of a mounted folder."""
 CONFIGURATION_SUFFIXES = (
     ".acl", ".cfg", ".cnf", ".conf", ".config", ".env", ".ini", ".json", ".properties", ".sql", ".toml",
-    ".yaml", ".yml",
+    ".xml", ".yaml", ".yml", "netrc", "pgpass",
 )  # fmt: skip
 _NAME_OF_A_NAME = re.compile(r"(.*_|PG)?(USER|USERNAME|DB|DATABASE|HOST)")
 _IDENTIFIER = re.compile(r"[a-z][a-z_.]*")
