@@ -12,6 +12,8 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
+from shoal.decoding import prepared
+
 GAPS_MAX = 1000
 """The most gaps that a log keeps of each kind."""
 EVENT = "run.gap"
@@ -57,7 +59,8 @@ class Gap(msgspec.Struct, frozen=True):
     @classmethod
     def from_event_fields(cls, fields: Mapping[str, object]) -> Gap:
         """Return the gap that a log event ``EVENT`` records."""
-        return msgspec.convert({name: fields.get(name, "") for name in ("kind", "what", "remedy")}, cls)
+        known = {name: fields.get(name, "") for name in ("kind", "what", "remedy")}
+        return msgspec.convert(known, prepared(cls))
 
     def __str__(self) -> str:
         return f"{self.what}: {self.remedy}" if self.remedy else self.what

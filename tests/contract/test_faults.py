@@ -204,7 +204,8 @@ def watch_stalled(bench: Bench) -> None:
     bench.inject("watch-stalled", on=["node-2"])
     bench.seconds_to_create("news")
     bench.swarm.wait_until(lambda: bench.counted() > 0)
-    assert "news" not in bench.networks("node-2")
+    with pytest.raises(shoal.Refused, match="its watch is stalled"):
+        bench.networks("node-2")
     bench.swarm.heal()
     bench.swarm.wait_until(lambda: "news" in bench.networks("node-2"))
 

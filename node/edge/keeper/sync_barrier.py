@@ -10,6 +10,8 @@ import socket
 from collections.abc import Callable
 from typing import TypeVar
 
+from shoal.machine import timeouts
+
 SYNC_SOCKET = "sync.sock"
 """Lies in the directory of a cluster while an experiment has private copies."""
 WAIT_S = 30.0
@@ -21,7 +23,7 @@ def wait_for_folder_sync(path: str) -> None:
     if not path:
         return
     with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as connection:
-        connection.settimeout(WAIT_S)
+        connection.settimeout(WAIT_S * timeouts.timeout_scale_factor())
         connection.connect(path)
         connection.recv(1)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 
 import pytest
@@ -71,6 +72,9 @@ if __name__ == "__main__":
 
 
 @pytest.mark.parametrize("comment", ["", "#" * 300_000], ids=["short", "beyond the limit"])
-def test_only_the_main_module_has_postponed_annotations(tmp_path: Path, comment: str) -> None:
+def test_the_main_module_has_postponed_annotations_only_in_an_older_python(
+    tmp_path: Path, comment: str
+) -> None:
     shown = errors(tmp_path, "", main=ANNOTATED + comment)
-    assert shown == "{'number': 'int'} {'number': <class 'int'>}"
+    of_main = "<class 'int'>" if sys.version_info >= (3, 14) else "'int'"
+    assert shown == f"{{'number': {of_main}}} {{'number': <class 'int'>}}"
