@@ -350,3 +350,26 @@ def test_a_cluster_resumes_beside_a_neighbor_and_a_task_finds_its_volume(options
     user(f"shoal stop; shoal up -d --block {block}")
     user.sees(log, "start\nstart\nstart")
     assert f"127.0.{block}.3" in user("shoal status")
+
+
+@long
+@pytest.mark.parametrize("mode", ["rw", "ro"])
+def test_a_replay_reads_the_mounted_files_as_they_were(user, namespaces, mode):
+    user("mkdir -m 777 m; echo first >m/in; chmod 666 m/in; shoal up -d --simulated --hosts 1")
+    program = "print(open('/m/in').read().strip(), file=open('/v/c', 'a'))"
+    copy = f'docker run --rm -v $PWD/m:/m:{mode} -v vol:/v python python -c "{program}"'
+    show = "docker run --rm -v vol:/v alpine:built-in cat /v/c"
+    user(f"{copy}; echo second >m/in; {copy}; shoal save; echo third >m/in; shoal rewind")
+    assert user(f"{show}; cat m/in").split() == ["first", "second", "third"]
+    move = f"import os; {program}; os.remove('/m/in')"
+    user(f'docker run --rm -v $PWD/m:/m -v vol:/v python python -c "{move}"')
+    user("shoal stop; shoal up -d")
+    assert user(f"{show}; ls m").split() == ["first", "second", "third"]
+
+
+@long
+def test_a_replay_is_refused_if_a_file_that_was_too_large_to_keep_has_changed(user, namespaces):
+    user("mkdir m; truncate -s 300M m/big; shoal up -d --simulated --hosts 1; docker volume create work")
+    user("docker run --rm -v $PWD/m:/m:ro python python -c pass; shoal stop; mv m/big big")
+    assert "m/big has changed" in user("shoal up -d 2>&1 || true")
+    assert user("mv big m; shoal up -d >/dev/null 2>&1; docker volume ls -q") == "work"

@@ -149,7 +149,7 @@ class SyncedFolder:
         for path in sorted(self.changed | self.held):
             with suppress(OSError):
                 self._pass_to_copy(path, self.real.entry(path), self.copy.entry(path))
-        self._protects, self.belonging = False, Belonging()
+        self._protects, self._delivers, self.belonging = False, True, Belonging()
         self._hers.clear()
         self.sweep()
 

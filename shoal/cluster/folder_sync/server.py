@@ -118,6 +118,7 @@ class SyncServer:
     def share(self) -> None:
         """Undo what is only in the copies, and let all later changes reach the user's paths."""
         self.catch_up()
+        self._delivers = True
         for folder, _ in self._folders.values():
             folder.share()
 

@@ -19,10 +19,11 @@ import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from pathlib import Path
 from typing import Any, TypeVar
 
-from shoal.cluster.simulated.exchange import Output, StreamControlSignal, TimeAdvanceUrgency
-from shoal.cluster.simulated.recording import InitialState, Input, Leave, Mark, Timed
+from shoal.cluster.simulated.exchange import READS, Output, StreamControlSignal, TimeAdvanceUrgency
+from shoal.cluster.simulated.recording import Ask, InitialState, Input, Leave, Mark, Timed
 from shoal.cluster.simulated.replay import replay
 
 TICK_S = 0.02
@@ -48,17 +49,18 @@ class SimulationDriver:
         record: Callable[..., None],
         *,
         is_script: bool,
+        contents: Path | None = None,
     ) -> None:
         """Create the simulation, and restore its state by replaying the recorded ``entries``.
 
         Set ``is_script`` if the client is a script rather than a person: waiting for a program to exit is
         then fast-forwarded. The callback ``record`` is called with each new batch of entries to save; its
-        first call includes the replayed entries.
+        first call includes the replayed entries. The folder ``contents`` keeps the versions of mounted files.
 
         Raises ReplayDiverged, ConfigError, ScenarioError, Failed.
         """
         self._thread = ThreadPoolExecutor(1, "simulation")
-        self.simulation = self._thread.submit(replay, initial, entries).result()
+        self.simulation = self._thread.submit(replay, initial, entries, contents).result()
         self.simulation.mounts.end_replay()
         self.clients: dict[int, Callable[[Output], None]] = {}
         """The output callback of each client."""
@@ -74,16 +76,18 @@ class SimulationDriver:
         for client in list(self.simulation.exchanges):  # clients left over from the replay
             self.call_in_simulation(self.simulation.apply_input, Leave(client))
 
-    def call_in_simulation(self, work: Callable[..., Result], *arguments: Any) -> Result:
+    def call_in_simulation(
+        self, work: Callable[..., Result], *arguments: Any, is_command: bool = False
+    ) -> Result:
         """Call ``work`` in the simulation's thread, and return its result.
 
         Any responses that the simulation has produced meanwhile are delivered to the connected clients.
         """
-        self.simulation.mounts.catch_up()
+        self.simulation.mounts.before_step(is_command=is_command)
         try:
             return self._thread.submit(work, *arguments).result()
         finally:
-            self.simulation.mounts.catch_up()
+            self.simulation.mounts.after_step()
             outputs, self.simulation.outputs = self.simulation.outputs, []
             for client, output in outputs:
                 if client in self.clients:
@@ -95,7 +99,10 @@ class SimulationDriver:
 
         An input that raises an exception is not recorded.
         """
-        result = self.call_in_simulation(self.simulation.apply_input, new_input)
+        is_command = isinstance(new_input, Mark) or (
+            isinstance(new_input, Ask) and new_input.method not in READS
+        )
+        result = self.call_in_simulation(self.simulation.apply_input, new_input, is_command=is_command)
         self._record_new_entries()
         self._last_input_at = time.monotonic()
         self._wake_up.set()

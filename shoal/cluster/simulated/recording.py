@@ -2,6 +2,7 @@
 
 The file has one JSON line for the initial configuration, and one for each input with its virtual time.
 Between them are the results: the statuses of responses, and the ids, addresses and ports that nodes chose.
+Further lines say what the mounted paths of the user have held.
 """
 
 from __future__ import annotations
@@ -127,9 +128,29 @@ class Chosen(msgspec.Struct, frozen=True, tag=True):
     """
 
 
+class FileState(msgspec.Struct, frozen=True, array_like=True):
+    """A version of a mounted path. ``content`` is a symlink's target, or a kept file's digest."""
+
+    mode: int
+    size: int
+    modified_ns: int
+    content: str
+
+
+class Files(msgspec.Struct, frozen=True, tag=True):
+    """Records what the mounted path ``source`` holds from now on. The state of a deleted path is None."""
+
+    source: str
+    states: Mapping[str, FileState | None]
+    is_complete: bool = False
+    """Whether it holds no other paths."""
+    is_first: bool = False
+    """Whether it applies when a container first mounts the path, which happens between two entries."""
+
+
 Input = Ask | Send | Read | Leave | Change | Inject | Heal | Mark
 Result = Answered | Ended | Chosen
-Timed = tuple[float, Input | Result]
+Timed = tuple[float, Input | Result | Files]
 """An input or a result with its virtual time in seconds."""
 
 

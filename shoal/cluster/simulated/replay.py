@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Sequence
+from pathlib import Path
 
 import msgspec
 from msgspec.structs import replace
@@ -22,6 +23,7 @@ from shoal.cluster.simulated.recording import (
     Change,
     Chosen,
     Ended,
+    Files,
     Heal,
     InitialState,
     Inject,
@@ -49,17 +51,18 @@ class _RefusedRequestSucceeded(ReplayDiverged):
     """
 
 
-def replay(initial: InitialState, entries: Sequence[Timed]) -> Simulation:
+def replay(initial: InitialState, entries: Sequence[Timed], contents: Path | None = None) -> Simulation:
     """Replay a recording, and return the simulation. Raises ReplayDiverged, and Simulation's errors.
 
-    Its programs change none of the user's files until `mounts.end_replay` is called.
+    Its programs change none of the user's files until `mounts.end_replay` is called. They see the mounted
+    files as they were, from the folder ``contents``. Raises ClusterError if one is lacking.
     """
     with contextlib.suppress(ReplayDiverged):
-        return _ReplayAttempt(initial, entries, None).run()
+        return _ReplayAttempt(initial, entries, None, contents).run()
     left_out: set[int] = set()
     while True:
         try:
-            return _ReplayAttempt(initial, entries, left_out).run()
+            return _ReplayAttempt(initial, entries, left_out, contents).run()
         except _RefusedRequestSucceeded as error:
             left_out.update(error.args)
 
@@ -72,13 +75,19 @@ class _ReplayAttempt:
     of the requests to skip.
     """
 
-    def __init__(self, initial: InitialState, entries: Sequence[Timed], left_out: set[int] | None) -> None:
+    def __init__(
+        self,
+        initial: InitialState,
+        entries: Sequence[Timed],
+        left_out: set[int] | None,
+        contents: Path | None,
+    ) -> None:
         self._entries, self._is_exact, self._left_out = entries, left_out is None, left_out or set()
         recorded: Values = {}
         if not self._is_exact:
             choices = (entry.values for _, entry in entries if isinstance(entry, Chosen))
             recorded = {key: value for values in choices for key, value in values.items()}
-        self._simulation = Simulation(initial, recorded)
+        self._simulation = Simulation(initial, recorded, contents)
         self._statuses = {entry.client: entry.status for _, entry in entries if isinstance(entry, Answered)}
         self._was_refused = False
         """Whether the last input is a request that was refused when it was recorded."""
@@ -94,12 +103,16 @@ class _ReplayAttempt:
         Raises ReplayDiverged if a result differs.
         """
         simulation = self._simulation
-        simulation.mounts.begin_replay()
         with contextlib.ExitStack() as failing:
             failing.callback(simulation.close)
+            simulation.mounts.begin_replay([entry for _, entry in self._entries if isinstance(entry, Files)])
             for line, (at, entry) in enumerate(self._entries, 2):
-                simulation.run_until(at + self._lag_s)
+                if not (isinstance(entry, Files) and entry.is_first):
+                    simulation.run_until(at + self._lag_s)
+                simulation.mounts.require_recorded_files()
                 match entry:
+                    case Files():
+                        simulation.mounts.replay(entry)
                     case Answered(client):
                         if client not in self._left_out:
                             self._check_response_status(entry)
@@ -112,6 +125,7 @@ class _ReplayAttempt:
                         self._check_allocations_match_recording(entry)
                     case _:
                         self._apply_input(entry, f"line {line}")
+            simulation.mounts.require_recorded_files()
             failing.pop_all()
         simulation.outputs.clear()
         simulation.choices.is_replaying = False

@@ -10,8 +10,9 @@ from __future__ import annotations
 
 import asyncio
 import shlex
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from functools import partial
+from pathlib import Path
 from typing import Any, TypeVar
 
 from msgspec.structs import replace
@@ -75,10 +76,13 @@ class Simulation:
     The responses for clients collect in ``outputs``, as (client number, output) pairs.
     """
 
-    def __init__(self, initial: recording.InitialState, recorded: Values | None = None) -> None:
+    def __init__(
+        self, initial: recording.InitialState, recorded: Values | None = None, contents: Path | None = None
+    ) -> None:
         """Create the simulated cluster. Raises ConfigError, ScenarioError, Failed.
 
-        For a replay, ``recorded`` holds the ids, addresses and ports that the nodes must reuse.
+        For a replay, ``recorded`` holds the ids, addresses and ports that the nodes must reuse. The
+        folder ``contents`` keeps the versions of mounted files.
         """
         self.outputs: list[tuple[int, Output]] = []
         self.entries: list[recording.Timed] = []
@@ -88,7 +92,7 @@ class Simulation:
         """Maps each client number to its open exchange, the task that serves it, and its virtual start time.
         """
         self.last_client = 0
-        self.mounts = ReplayedMounts()
+        self.mounts = ReplayedMounts(contents, self.record_files)
         self.on_warning: Callable[[str], None] = lambda text: None
         """Called with each warning about a published port."""
         self._loop = PausableVirtualTimeLoop()
@@ -202,6 +206,10 @@ class Simulation:
             self.entries.append((self.elapsed_virtual_seconds, recording.Chosen(chosen, stored)))
             choices.chosen, choices.ids = {}, set()
         return chosen
+
+    def record_files(self, entries: Iterable[recording.Files]) -> None:
+        """Add to the recording what mounted paths hold now."""
+        self.entries.extend((self.elapsed_virtual_seconds, entry) for entry in entries)
 
     def close(self) -> None:
         """Shut down the simulated cluster, and close its event loop."""

@@ -89,7 +89,8 @@ class SimulatedClusterSupervisor:
         OSError.
         """
         initial, entries = recording.read(path)
-        driver = SimulationDriver(initial, entries, self._record, is_script=False)
+        contents = self._cluster.directory / "mounted"
+        driver = SimulationDriver(initial, entries, self._record, is_script=False, contents=contents)
         if is_rewind:  # only now, so that the cluster goes on if the replay fails
             await self._stop_simulation()
         self._driver = driver

@@ -91,11 +91,12 @@ class VirtualTimeRuntime(SimulatedRuntime):
         return files
 
     def file_system_for_mount(self, mount: MountPoint) -> InMemoryFileSystem:
-        return (
-            file_system_from_real_path(Path(self._bind_source(mount)))
-            if mount.type == "bind"
-            else super().file_system_for_mount(mount)
-        )
+        if mount.type != "bind":
+            return super().file_system_for_mount(mount)
+        source = self._bind_source(mount)
+        if source != mount.source and is_program_folder(mount.destination, mount.read_only):
+            self._disk.copy_root_only_files(source, get_or_start_fork_server(self._interpreter))
+        return file_system_from_real_path(Path(source))
 
     def _next_seed_for_process(self, process: Process) -> str:
         """Return the random seed for a Python process that is about to start.
