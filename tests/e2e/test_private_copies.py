@@ -299,3 +299,40 @@ def test_a_copy_that_would_fill_the_disk_is_refused(sh, data):
     said = sh(f"cd app; unshare -m sh -c '{play}; echo exit $?; find small -path \"*_kept/*\"'")
     assert "it takes 400 MB, which would fill the disk" in " ".join(said.split())
     assert said.endswith("exit 2")
+
+
+CONTAINERS_OF_TESTS = """
+docker compose run --rm -T seed
+docker compose run --rm -T -v $PWD/extra:/extra web rm -f /extra/a
+docker run --rm -v $PWD/site:/s alpine:built-in sh -ec 'grep sample /s/a; rm -f /s/b'
+docker run --rm -v $PWD/store:/s alpine:built-in rm -f /s/a
+docker run --rm -v $PWD:/p alpine:built-in sh -c 'rm -f /p/site/c /p/plain/a'
+docker compose exec -T web sh -ec 'grep sample /site/a; test ! -e /site/b; test ! -e /store/a' && touch ended
+true
+"""
+
+
+@pytest.mark.long
+@pytest.mark.alone
+@pytest.mark.timeout(600)
+def test_the_containers_of_her_tests_work_on_the_copies(sh):
+    hers = "site/a site/b site/c uploads/a named/a extra/a store/a"
+    sh(f"cd app; mkdir site uploads named extra store plain unused; echo mine | tee {hers} plain/a")
+    seed = {
+        "image": "alpine:built-in",
+        "profiles": ["tools"],
+        "command": ["sh", "-ec", "echo sample | tee /site/a /uploads/new; rm -f /uploads/a /named/a"],
+        "volumes": ["./site:/site", "./uploads:/uploads", "named:/named"],
+    }
+    services = {
+        "web": {**IDLE, "volumes": ["./site:/site", "./store:/store"], "labels": {"shoal.data": "/store"}},
+        "seed": seed,
+        "unused": {**seed, "volumes": ["./unused:/unused"]},
+    }
+    named = {"driver_opts": {"type": "none", "o": "bind", "device": "${PWD}/named"}}
+    sh.write(services, volumes={"named": named})
+    (sh.folder / "app/t.sh").write_text(CONTAINERS_OF_TESTS)
+    said = sh("cd app; shoal try --copies 1 --budget 1s -- sh t.sh || true")
+    assert sh(f"cd app; cat {hers} uploads/new ended; ls plain").split() == [*["mine"] * 7, "sample"], said
+    assert "a private copy of ./uploads is mounted in seed" in said
+    assert "./unused" not in said

@@ -96,6 +96,11 @@ def binds_to_protect(project: ComposeProjectOnHosts) -> list[Bind]:
     ]
 
 
+def written_paths(mounts: Iterable[Mapping[str, Any]]) -> list[Path]:
+    """Return the paths of the machine that the writable bind mounts among ``mounts`` show."""
+    return [source for mount in mounts if not mount.get("read_only") and (source := _source_of({}, mount))]
+
+
 def plan_copies(paths: Iterable[Path]) -> list[PrivateCopy]:
     """Return a copy for each of these paths that does not lie in another one."""
     sources = dict.fromkeys(paths)

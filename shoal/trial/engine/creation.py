@@ -15,8 +15,9 @@ from shoal.node.model.ids import OUTSIDE_VALUE, OUTSIDE_VARIABLE
 from shoal.node.model.mount import SOCKET
 from shoal.scenario.compose.binds import is_path_of_machine, path_in_copies
 from shoal.scenario.compose.host_services import HOST_SHM_BYTES
-from shoal.scenario.compose.names import SERVICE_LABEL, run_name
+from shoal.scenario.compose.names import SERVICE_LABEL
 from shoal.scenario.worlds.testbed import Unsupported
+from shoal.trial.engine.copied_mounts import as_engine_mount, mounts_of_copies
 from shoal.trial.engine.hosts import json_of, with_body
 from shoal.trial.engine.images import ImageRoutes
 from shoal.trial.engine.resources import key_of, real_name
@@ -55,7 +56,7 @@ class ContainerCreator:
         service = (body.get("Labels") or {}).get(SERVICE_LABEL, "")
         if options.get("PortBindings") or options.get("PublishAllPorts"):
             self._note_unmovable("publishes a port")
-        copied_binds = self._use_private_copies(options, service)
+        copied_binds = await self._use_private_copies(body)
         places = [
             *await self._translate_volumes(options),
             *await self._translate_containers(options),
@@ -95,15 +96,14 @@ class ContainerCreator:
             raise state.refusal("create a container", str(error)) from None
         raise await state.error_after_restart()
 
-    def _use_private_copies(self, options: dict[str, Any], service: str) -> list[dict[str, Any]]:
-        """Mount what the service itself mounts in place of the user's files, which must stay untouched.
+    async def _use_private_copies(self, body: dict[str, Any]) -> list[dict[str, Any]]:
+        """Mount the private copies in place of the user's files, which must stay untouched.
 
         Returns the bind mounts among them, which the caller adds, because they need no translation.
         """
-        settings = self._state.settings
-        mounts = settings.deployed.model["services"].get(service, {}).get("volumes", ())
-        own_mounts = settings.project.model["services"].get(service, {}).get("volumes", ())
-        copies = {mount["target"]: _as_engine_mount(mount) for mount in mounts if mount not in own_mounts}
+        options = body["HostConfig"]
+        mounts = map(as_engine_mount, await mounts_of_copies(self._state, body, self._own_socket))
+        copies = {mount["Target"]: mount for mount in mounts}
         options["Binds"] = [
             bind for bind in options.get("Binds") or () if not copies.keys() & bind.split(":")[1:2]
         ]
@@ -150,8 +150,7 @@ class ContainerCreator:
             return source
         path = Path(os.path.realpath(source))
         if copies is None:
-            if len(state.mounted_paths) < OWN_MAX:
-                state.mounted_paths.add(path)
+            state.note_mounted(source)
             return source
         copied = path_in_copies(path, copies)
         target = Path(
@@ -216,20 +215,3 @@ class ContainerCreator:
             if service.get("ports") and project.hosts_of(name):
                 hosts &= set(project.hosts_of(name))
         return hosts
-
-
-def _as_engine_mount(mount: Mapping[str, Any]) -> dict[str, Any]:
-    """Convert the mount of a private copy from the form of Compose to that of the Engine API."""
-    common = {"Target": mount["target"].replace("$$", "$"), "ReadOnly": mount.get("read_only", False)}
-    if mount["type"] == "bind":
-        return {"Type": "bind", "Source": mount["source"].replace("$$", "$"), **common}
-    options = mount.get("volume", {})
-    return {
-        "Type": "volume",
-        "Source": run_name(mount["source"]),
-        **common,
-        "VolumeOptions": {
-            "NoCopy": options.get("nocopy", False),
-            "Subpath": options.get("subpath", "").replace("$$", "$"),
-        },
-    }

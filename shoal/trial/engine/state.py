@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import math
+import os
 import time
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
@@ -12,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+from shoal.cluster.testbed.compose.private_copies import PrivateCopies
 from shoal.cluster.testbed.compose.runner import COMPLETED
 from shoal.node import errors
 from shoal.node.api import filters
@@ -27,6 +29,7 @@ from shoal.trial.engine.hosts import Hosts
 NOTES_MAX = 20
 """Notes go into the result, and a script can cause one with each command. Further ones are left out."""
 STOPS_MAX = 1000
+MOUNTED_PATHS_MAX = 1000
 NAMES_MAX = 100
 """Some tests invent a project name for each command. The name that was used longest ago is forgotten."""
 
@@ -38,6 +41,8 @@ class EngineSettings:
     project: DeployableComposeProject
     deployed: DeployableComposeProject
     """The project with the private copies of its data in place of the user's folders."""
+    private_copies: Callable[[], PrivateCopies | None] = lambda: None
+    """Returns the copies of the latest start."""
     declarations: Declarations
     add_notes: Callable[..., None]
     take_image: Callable[[str, str], None]
@@ -157,6 +162,11 @@ class EngineState:
         if len(self._notes) < NOTES_MAX:
             self._notes.add(text)
             self.settings.add_notes(text)
+
+    def note_mounted(self, path: str) -> None:
+        """Remember that a container of the tests mounts a path of this machine."""
+        if len(self.mounted_paths) < MOUNTED_PATHS_MAX:
+            self.mounted_paths.add(Path(os.path.realpath(path)))
 
     def refusal(self, what: str, because: str, *, is_harmless: bool = False) -> errors.NodeError:
         """Return the error for a request that cannot be served.

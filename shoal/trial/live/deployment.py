@@ -114,6 +114,7 @@ class Deployment:
             have_tests_called=stops.have_tests_called,
             project=self.project,
             deployed=services.runner.project,
+            private_copies=lambda: services.runner.copies,
             declarations=self.declarations,
             add_notes=self.add_notes,
             variables_for=plugins.container_variables,

@@ -8,10 +8,14 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+from shoal.cluster.folder_sync.client import FolderSync
+from shoal.cluster.testbed.compose.copy_messages import finish_copies
+from shoal.cluster.testbed.compose.private_copies import CopyPolicy, PrivateCopies
 from shoal.cluster.testbed.compose.runner import ComposeProgressLogger, InvalidComposeProject, read_model
 from shoal.cluster.testbed.compose_files import compose_command, find_compose_files
 from shoal.cluster.testbed.interrupts import run_until_interrupt
 from shoal.cluster.testbed.temporary import temporary_cluster
+from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.machine import timeouts
 from shoal.scenario.compose.names import NAME
 from shoal.scenario.compose.project import DeployableComposeProject
@@ -79,9 +83,24 @@ def discover_project(
             add_notes=say,
             take_image=partial(supply_image, cluster, lambda *_: None, local_images=local_images),
         )
-        run_until_interrupt(_run_tests(cluster, engine_settings, options))
+        sync = FolderSync()
+        try:
+            run_until_interrupt(_run_tests_on_copies(cluster, engine_settings, options, sync))
+        finally:
+            for note in finish_copies(sync):
+                say(f"note: {note}")
     found = engine_settings.declarations.latest
     return found if found.model["services"] else None
+
+
+async def _run_tests_on_copies(
+    cluster: str, settings: EngineSettings, options: TryCommandOptions, sync: FolderSync
+) -> None:
+    """Run the tests. They may use `docker compose run` before they start the project."""
+    async with LiveTestbed(cluster, observes=False, times_output=False) as testbed:
+        copies = PrivateCopies(settings.project, testbed, CopyPolicy(sync))
+        settings.private_copies = lambda: copies
+        await _run_tests(cluster, settings, options)
 
 
 async def _run_tests(cluster: str, settings: EngineSettings, options: TryCommandOptions) -> None:

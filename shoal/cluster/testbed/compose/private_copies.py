@@ -6,10 +6,11 @@ import asyncio
 import dataclasses
 import os
 import stat
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from shoal.cluster.folder_sync.client import FolderSync, SyncFailed
 from shoal.cluster.testbed.compose.copy_messages import (
@@ -22,8 +23,16 @@ from shoal.cluster.testbed.compose.volume_copies import VolumeCopies
 from shoal.cluster.testbed.testbed import LiveTestbed
 from shoal.node.edge.keeper.sync_barrier import SYNC_SOCKET
 from shoal.node.edge.oci.limitations import describe_foreign_owner, is_foreign
-from shoal.scenario.compose.binds import Bind, binds_of, binds_to_protect, plan_copies, with_synced_copies
+from shoal.scenario.compose.binds import (
+    Bind,
+    binds_of,
+    binds_to_protect,
+    plan_copies,
+    with_copy,
+    with_synced_copies,
+)
 from shoal.scenario.compose.databases import only_waits
+from shoal.scenario.compose.names import Model
 from shoal.scenario.compose.project import DeployableComposeProject
 
 
@@ -48,6 +57,7 @@ class PrivateCopies:
         self.synced: dict[Path, Path] = {}
         """The copy of each path of the user that is kept in step with it."""
         self._synced_bytes = 0
+        self._adding = asyncio.Lock()
 
     async def make(self) -> None:
         """Make the copies, except for those in `volumes` that each host fills. Raises Unsupported."""
@@ -55,18 +65,48 @@ class PrivateCopies:
         self._testbed.gaps().extend(self.volumes.gaps())
         if not self._testbed.mounts_real_files:
             return
-        sync, binds = self._policy.sync, binds_of(self.volumes.project)
-        barrier = self._testbed.directory / SYNC_SOCKET
         for source in self._paths_to_sync(self.volumes.project):
-            mounted = [bind.source for bind in binds if bind.source.is_relative_to(source)]
-            try:
-                filled = await asyncio.to_thread(sync.provide, source, mounted)
-                await asyncio.to_thread(sync.listen, barrier)
-            except (SyncFailed, OSError) as error:
-                raise cannot_copy(binds, source, error) from None
-            self.synced[source] = Path(filled["copy"])
-            self._synced_bytes += filled["size"]
-            self._testbed.sync_barrier, self._testbed.further_gaps = str(barrier), partial(gaps_of_sync, sync)
+            await self._sync(source, self.binds)
+
+    async def _sync(self, source: Path, binds: Sequence[Bind]) -> None:
+        sync, barrier = self._policy.sync, self._testbed.directory / SYNC_SOCKET
+        mounted = [bind.source for bind in binds if bind.source.is_relative_to(source)]
+        try:
+            filled = await asyncio.to_thread(sync.provide, source, mounted)
+            await asyncio.to_thread(sync.listen, barrier)
+        except (SyncFailed, OSError) as error:
+            raise cannot_copy(binds, source, error) from None
+        self.synced[source] = Path(filled["copy"])
+        self._synced_bytes += filled["size"]
+        self._testbed.sync_barrier, self._testbed.further_gaps = str(barrier), partial(gaps_of_sync, sync)
+
+    async def add(self, service: str, paths: Sequence[Path]) -> list[str]:
+        """Copy the paths that a container of the tests can write for a service, unless they have a copy.
+
+        Return a note on each new copy. Raises Unsupported.
+        """
+        notes, sync = [], self._policy.sync
+        binds = [Bind(service, path, "", is_writable=True) for path in paths]
+        async with self._adding:
+            private = (*self.synced, *(copy.source for copy in self.volumes.copies), sync.kept_in)
+            for source in (copy.source for copy in plan_copies(paths)):
+                if any(map(source.is_relative_to, private)):
+                    continue
+                self._testbed.gaps()  # collects the stale reads so far, since copying also reads her files
+                with sync.ignoring_reads():
+                    await self._sync(source, binds)
+                notes.append(_describe_synced(source, service))
+        return notes
+
+    def redirect(self, mounts: Sequence[Mapping[str, Any]]) -> list[Mapping[str, Any]]:
+        """Return the mounts of a container of the tests, so that they show no path that has a copy."""
+        model: Model = {"services": {"tests": {"volumes": mounts}}}
+        for copy in self.volumes.copies:
+            model = with_copy(model, copy, covered=["tests"] if os.path.exists(copy.source) else [])
+        # A later copy can lie around an earlier one, with which the services work.
+        for source, synced in self.synced.items():
+            model = with_synced_copies(model, {source: synced})
+        return [*model["services"]["tests"]["volumes"]]
 
     def _paths_to_sync(self, project: DeployableComposeProject) -> list[Path]:
         """Return the paths that services can write. A container that only runs her tests is no service."""
@@ -106,8 +146,7 @@ class PrivateCopies:
         """Yield a note on each copy."""
         yield from self.volumes.notes
         for source in self.synced:
-            services = services_mounting(self.binds, source)
-            yield f"a private copy of {short_path(source)} is mounted in {services}: only new files reach you"
+            yield _describe_synced(source, services_mounting(self.binds, source))
         yield from self.describe_ownerless_copies()
 
     def describe_ownerless_copies(self) -> Iterator[str]:
@@ -127,3 +166,7 @@ class PrivateCopies:
         for source in dict.fromkeys(bind.source for bind in real):
             services = ", ".join(dict.fromkeys(bind.service for bind in real if bind.source == source))
             yield f"{services} can write to your real {short_path(source)}, also during faults"
+
+
+def _describe_synced(source: Path, services: str) -> str:
+    return f"a private copy of {short_path(source)} is mounted in {services}: only new files reach you"
