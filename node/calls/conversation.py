@@ -60,6 +60,8 @@ class Call:
     has_request_ended: bool = False
     has_reply_begun: bool = False
     retry_key: int = 0
+    key_numbers: tuple[int, ...] = ()
+    other_numbers: tuple[int, ...] = ()
     is_reply_empty: bool = False
     reply_values: int | None = None
     """None if the whole reply counts as its values."""
@@ -100,7 +102,14 @@ class Conversation:
         if not call.has_request_ended and call.number in self.open_calls:
             call.has_request_ended = True
             self._events.append(
-                RequestEnded(call.number, call.request.size, call.request.digest, call.retry_key)
+                RequestEnded(
+                    call.number,
+                    call.request.size,
+                    call.request.digest,
+                    call.retry_key,
+                    call.key_numbers,
+                    call.other_numbers,
+                )
             )
 
     def begin_reply(self, call: Call) -> None:

@@ -48,6 +48,10 @@ class RequestEnded(NamedTuple):
     """A checksum of the request's target and content, which is equal for a verbatim retry."""
     retry_key: int = 0
     """A checksum of what lets the callee recognize a retry, such as an idempotency key; 0 without one."""
+    key_numbers: tuple[int, ...] = ()
+    """Checksums of the first numbers in the key of a Redis write. Each equals that of a reply with it."""
+    other_numbers: tuple[int, ...] = ()
+    """The same for its other arguments."""
 
 
 class ReplyBegan(NamedTuple):

@@ -59,11 +59,13 @@ REDIS_TRAITS = ProtocolTraits(
 
 _MAX_WORDS = 16
 _MAX_WORD_BYTES = 40
+_MAX_NUMBERS = 8
 _SCRIPT_HASH_BYTES = 40
 """A script counts with the size of its hash, because drivers send either for the same call."""
 _DESCRIBED_AT_END = DECIDED_BY_ARGUMENTS | NEEDS_LATER_ARGUMENTS
 _LENGTH = re.compile(rb".(-1|\d{1,10})\r\n")
 _COMMAND = re.compile(rb"[A-Za-z_][\w.-]{0,31}")
+_NUMBER = re.compile(rb"0*(\d+)")
 _ERROR_CODE = re.compile(rb"[A-Z]{2,24}\b")
 _MESSAGES = frozenset({"MESSAGE", "PMESSAGE", "SMESSAGE"})
 _OWN_TROUBLE = frozenset(
@@ -170,6 +172,8 @@ class RedisParser(Parser):
                 call = call or self._begin(words, count, content, script)
                 if skips_known_arguments(script):
                     call.retry_key = content.digest
+                if call.is_write:
+                    call.key_numbers, call.other_numbers = _numbers_in(words[1:2]), _numbers_in(words[2:])
                 self._calls.end_request(call)
                 if self._transaction:
                     self._transaction.content.include(content)
@@ -246,6 +250,12 @@ class RedisParser(Parser):
         self._calls.end_reply(first.call, outcome)
         if first.command == "RESET":
             self._are_arrays_pushed = False
+
+
+def _numbers_in(words: list[_Word]) -> tuple[int, ...]:
+    """Return checksums of the first numbers in the beginnings of some words."""
+    numbers = _NUMBER.findall(b" ".join(word.head for word in words))
+    return tuple(map(zlib.crc32, numbers[:_MAX_NUMBERS]))
 
 
 def _outcome(command: str, marker: bytes, words: list[bytes]) -> Outcome:

@@ -8,6 +8,7 @@ import msgspec
 
 from shoal.judge.verdict import Finding, Line, Verdict
 from shoal.trial.findings import CallProfile, NotTested, TryFinding, Unexplained
+from shoal.trial.labels import for_display
 
 TESTS = "(tests)"
 """The caller that stands for the user's command, or for Shoal's HTTP probes. No service has this name."""
@@ -98,6 +99,13 @@ class ExperimentResultRow(msgspec.Struct, frozen=True, kw_only=True):
     def target_label(self) -> str:
         """The experiment's target as text: a service ("db"), or a connection ("web -> db")."""
         return f"{self.caller} -> {self.service}" if self.caller else self.service
+
+    @property
+    def effect_text(self) -> str:
+        """The effect, worded for people. Its label speaks only of the tests, which can miss an error."""
+        if self.effect == "unaffected" and self.is_bad:
+            return "does harm, although the tests pass"
+        return for_display(self.effect)
 
     @property
     def name(self) -> str:

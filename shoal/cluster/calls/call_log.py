@@ -200,6 +200,7 @@ def _update_call(call: Call, event: events.CallEvent, at: float) -> None:
     match event:
         case events.RequestEnded():
             call.request_size, call.request_digest, call.retry_key = event.size, event.digest, event.retry_key
+            call.key_numbers, call.other_numbers = event.key_numbers, event.other_numbers
         case events.RequestGrew():
             call.request_size, call.request_digest = event.size, event.digest
         case events.ReplyBegan():

@@ -6,7 +6,7 @@ The log shows what the caller has seen, so it includes the effects of faults. An
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Literal, NamedTuple, TypeAlias
 
@@ -76,6 +76,8 @@ class Call:
     lifetime_s: float = 0.0
     repeat: Repeat = ""
     retry_key: int = 0
+    key_numbers: Sequence[int] = ()
+    other_numbers: Sequence[int] = ()
     outcome: CallOutcome = "pending"
     ended: float | None = None
     """When the outcome stopped being "pending"."""

@@ -11,6 +11,7 @@ from functools import cached_property
 from shoal.cluster.calls.entries import Call, is_work, link_of
 from shoal.node.model.call_protocols import CallProtocol
 from shoal.trial.evidence.baseline import FaultFreeBaseline
+from shoal.trial.evidence.drawn_ids import effect_of_counting_twice
 from shoal.trial.evidence.executed_writes import Work, Writes, executed_writes
 from shoal.trial.evidence.retries import Retry
 from shoal.trial.evidence.runs import UserTestsResult
@@ -157,6 +158,8 @@ class DoubledWriteFinder:
         if site is None or (first.repeat != "adds" and self._tells_nothing(first, site, work)):
             return None
         effect = second_effect(retry, self.run, usual)
+        if effect is SecondEffect.ADDED and not self.run.problem:
+            effect = effect_of_counting_twice(retry, work)
         if effect is SecondEffect.NONE:
             return None
         is_unread_job = not (first.kind or site.parent)

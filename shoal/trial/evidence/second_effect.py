@@ -19,6 +19,8 @@ class SecondEffect(Enum):
 
     NONE = auto()
     ADDED = auto()
+    STORED_COUNT = auto()
+    """It has counted again, and a later write has stored its answer, which may be an id."""
     OTHER_CONTENT = auto()
     """It had another key, id or time than the first."""
     OTHER_REPLY = auto()

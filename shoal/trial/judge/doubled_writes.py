@@ -19,6 +19,7 @@ from shoal.trial.result import TESTS
 
 _SEEN = {
     SecondEffect.ADDED: "Each execution of it adds to the data, and nothing has undone one of them.",
+    SecondEffect.STORED_COUNT: "A later write holds the second answer. If it is an id, no harm is done.",
     SecondEffect.OTHER_CONTENT: "The second had another key or content, so nothing marks it as a retry.",
     SecondEffect.OTHER_REPLY: "The two answers had different numbers or ids.",
     SecondEffect.OTHER_DATA: "A later read got another reply than it does without the fault.",

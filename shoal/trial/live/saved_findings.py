@@ -46,7 +46,7 @@ class _Story:
         self.show_progress(name)
 
     def on_experiment_finished(self, row: ExperimentResultRow, left: int, left_s: float) -> None:
-        self.show_progress(f"{row.name}: {row.effect}")
+        self.show_progress(f"{row.name}: {row.effect_text}")
 
     def on_finding(self, finding: TryFinding) -> None:
         self.show_progress(f"{finding.severity}: {finding.summary}")

@@ -31,7 +31,7 @@ def finding_detail_lines(
     ``accept`` are the options to accept it, if it stands for several findings.
     """
     if row:
-        yield for_display(f"Experiment {row.name}: {row.effect}")
+        yield for_display(f"Experiment {row.name}: {row.effect_text}")
     yield from finding.evidence
     yield from _printed_lines(row.output if row else "", count, finding.log_lines[:count])
     if finding.remedy:

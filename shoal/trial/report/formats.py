@@ -9,7 +9,6 @@ import msgspec
 
 from shoal.report.junit import UNDECIDED, JUnitCase, as_xml, build_test_suite
 from shoal.trial.findings import TryFinding
-from shoal.trial.labels import for_display
 from shoal.trial.report.details import (
     experiment_detail_lines,
     finding_detail_lines,
@@ -64,7 +63,7 @@ def _test_case(name: str, findings: list[TryFinding], row: ExperimentResultRow |
             *indent_lines(finding_detail_lines(found, None, len(found.log_lines))),
         ]
     if row:
-        case.lines += [for_display(row.effect), *experiment_detail_lines(row, output_lines=len(row.output))]
+        case.lines += [row.effect_text, *experiment_detail_lines(row, output_lines=len(row.output))]
     if any(found.fails_run for found in findings) or (row and row.is_bad):
         case.element = "failure"
     elif row and row.effect == "undecided":

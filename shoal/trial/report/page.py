@@ -43,7 +43,7 @@ def try_report_html(result: TryCommandResult, again: str) -> str:
         ),
         "calls": [{**asdict(call), "measured": describe_measurements(call)} for call in result.calls],
         "rows": [
-            {**asdict(row), "fault": for_display(row.fault), "effect_text": for_display(row.effect)}
+            {**asdict(row), "fault": for_display(row.fault), "effect_text": row.effect_text}
             for row in result.rows
         ],
         "not_tested": [replace(gap, what=for_display(gap.what)) for gap in result.not_tested],

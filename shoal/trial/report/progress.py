@@ -42,7 +42,9 @@ class ProgressLines:
         self._running = "" if self._running == row.name else self._running
         left_s = round(left_s, -1)
         estimate = f", about {format_duration(left_s)} left" if left_s > 0 else ""
-        self.show_progress(f"[{self._finished}/{self._finished + left}{estimate}] {row.name}: {row.effect}")
+        self.show_progress(
+            f"[{self._finished}/{self._finished + left}{estimate}] {row.name}: {row.effect_text}"
+        )
 
     def on_finding(self, finding: TryFinding) -> None:
         if (cause := shared_cause(finding)) not in self._shown_causes:

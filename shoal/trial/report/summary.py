@@ -112,7 +112,7 @@ def _failed_row_blocks(result: TryCommandResult) -> Iterator[list[str]]:
     for row in _failed_rows(result):
         count = 0 if row.failed_tests in shown else EVIDENCE_LINES
         details = experiment_detail_lines(replace(row, new_lines=row.new_lines[:count]), count)
-        yield [for_display(f"{row.name}: {row.effect}"), *indent_lines(details)]
+        yield [for_display(f"{row.name}: {row.effect_text}"), *indent_lines(details)]
         shown.add(row.failed_tests)
 
 

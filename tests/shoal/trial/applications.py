@@ -74,6 +74,10 @@ class Commands:
 
     lpush = rpush
 
+    def incr(self, key):
+        self.values(key).append(1)
+        return self.llen(key)
+
     def sadd(self, key, value):
         return int(value not in self.values(key) and self.rpush(key, value))
 

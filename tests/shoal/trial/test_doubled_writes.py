@@ -136,3 +136,32 @@ def test_a_later_write_of_one_kind_gets_its_fault(count, careless):
 def test_a_write_in_an_unread_protocol_that_no_test_reads_is_named():
     result = notes(Web.service(attempts=2, is_unread=True), without_a_look).tried("*lose reply to*")
     assert unexplained_of(result) == ["unexplained:web:db@POST-notes-_:repeated-write"]
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "word"),
+    [("note:{}", "text", "passed"), ("last", "{}", "undecided"), ("note", "text", "failed")],
+)
+def test_a_counter_that_hands_out_ids_may_skip_one(key, value, word):
+    class Numbering(Web):
+        async def post(self, name):
+            number = await self.db("INCR", "counter")
+            await self.db("SET", key.format(number), value.format(number))
+
+    result = notes(Numbering.service(attempts=2), without_a_look).tried("*lose reply to INCR")
+    assert result.verdict.word == word
+    if word == "failed":
+        assert "INCR: does harm, although the tests pass" in "\n".join(try_report_lines(result))
+
+
+def test_a_request_that_uses_two_ids_is_an_error():
+    class Restarting(Web):
+        async def post(self, name):
+            with suppress(OSError):
+                return await self.add()
+            return await self.add()
+
+        async def add(self):
+            await self.db("SET", f"note:{await self.db('INCR', 'counter')}", "text")
+
+    assert notes(Restarting.service(), without_a_look).tried("*lose reply to SET").verdict.word == "failed"
