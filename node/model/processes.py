@@ -45,3 +45,5 @@ class UnwatchedFiles(msgspec.Struct, frozen=True, kw_only=True):
     """By path: how long ago the file was last written."""
     started_ago_s: float = 0.0
     """How long ago the container was last started."""
+    is_of_stubs: bool = False
+    """Whether stubs have written them. Their files survive in watched volumes too."""

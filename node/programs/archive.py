@@ -17,9 +17,11 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
 
 from ..errors import InvalidParameter, NotFound
 from ..interfaces import Clock
+from ..model.access import is_path_in_folders
 from ..model.container import ContainerRecord
 from ..model.mount import VolumeRecord
 from ..model.processes import UnwatchedFiles
+from ..model.times import parse_rfc3339
 from ..runtime.runtime import Change, PathStat
 from .files import FILES_BYTES_MAX, DirectoryOrWhiteoutMarker, InMemoryFileSystem, NoSpaceLeftError
 
@@ -61,7 +63,14 @@ class InMemoryContainerFileSystem(InMemoryFileSystem):
         return dict(sorted(found.items()))
 
     async def list_unwatched_files(self, container: ContainerRecord) -> UnwatchedFiles:
-        return UnwatchedFiles()  # a stub has no sync that it could forget
+        now = self._now()
+        tmpfs = [mount.destination for mount in container.mounts if mount.type == "tmpfs"]
+        kept = [path for path in self.files_of_stubs() if not is_path_in_folders(path, *tmpfs)]
+        return UnwatchedFiles(
+            ages_s={path: now - self.mtime_s(path) for path in kept},
+            started_ago_s=now - parse_rfc3339(container.state.started),
+            is_of_stubs=True,
+        )
 
     async def delete_container_directory(self) -> None:
         self.writable_layer.clear()
@@ -131,7 +140,7 @@ class InMemoryContainerFileSystem(InMemoryFileSystem):
             raise NoSpaceLeftError  # check before reading: a small archive may hold a sparse file of any size
         content = tar.extractfile(entry)
         assert content is not None, "a regular file has content"
-        self.write(path, content.read())
+        self.write(path, content.read(), is_by_stub=False)
 
 
 def _decompress(archive: bytes) -> bytes:

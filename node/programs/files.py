@@ -76,6 +76,8 @@ class InMemoryFileSystem:
         self._made_s = made_s
         self._now = now
         self._changed_s: dict[str, float] = {}
+        self._of_stubs: set[str] = set()
+        """The files that stubs have written, as opposed to Docker and Python programs."""
         self.listeners: list[Callable[[], None]] = []
         """Called after each change, except for changes in volumes."""
 
@@ -95,7 +97,7 @@ class InMemoryFileSystem:
             if mount.copy_up and not files.list_recursively("/"):
                 for path, data in self._image.items():
                     if path.startswith(f"{mount.destination}/") and isinstance(data, bytes):
-                        files.write(path.removeprefix(mount.destination), data)
+                        files.write(path.removeprefix(mount.destination), data, is_by_stub=False)
             self._mounts = (InMemoryMount(mount.destination, files, mount.read_only), *self._mounts)
 
     def resolve_mount(self, path: str) -> tuple[InMemoryFileSystem, str, bool]:
@@ -177,20 +179,23 @@ class InMemoryFileSystem:
         files._changes[inner_path] = to
         files._changed_s[inner_path] = now
         if is_gone:
+            files._of_stubs.discard(inner_path)
             del files._changed_s[inner_path]
             if inner_path not in files._image and inner_path not in files.given:
                 del files._changes[inner_path]
         for listener in files.listeners:
             listener()
 
-    def write(self, path: str, data: bytes) -> None:
+    def write(self, path: str, data: bytes, *, is_by_stub: bool = True) -> None:
         """Create or replace a file. Raises NoSpaceLeftError, OSError."""
-        files, inner_path, _ = self.resolve_mount(path)
+        files, inner_path, is_read_only = self.resolve_mount(path)
         before = files._changes.get(inner_path)
         others = files.written_bytes - (len(before) if isinstance(before, bytes) else 0)
         if others + len(data) > self._bytes_max:
             raise NoSpaceLeftError
         self.make_directory(posixpath.dirname(path))
+        if is_by_stub and not is_read_only:
+            files._of_stubs.add(inner_path)  # before the listeners save the files
         self._set_entry(path, data)
 
     def make_directory(self, path: str) -> None:
@@ -244,17 +249,23 @@ class InMemoryFileSystem:
         """The total size in bytes of the files that programs have created or changed."""
         return sum(len(data) for data in self._changes.values() if isinstance(data, bytes))
 
+    def files_of_stubs(self) -> list[str]:
+        """Return the files that stubs have written, also in mounts."""
+        mounted = (mount.destination + path for mount in self._mounts for path in mount.files._of_stubs)
+        return sorted(path for path in {*self._of_stubs, *mounted} if self.read(path) is not None)
+
     def files_to_save(self) -> dict[str, bytes]:
         """Serialize the changes that programs have made to the files, so that the node can save them.
 
-        Each key is "KIND/PATH", where KIND is "file", "directory", "removed" or "changed" (an mtime). The
-        result is empty if the changes are kept on disk instead of in memory.
+        Each key is "KIND/PATH", where KIND is "file", "directory", "removed", "changed" (an mtime) or "stub"
+        (its writer). The result is empty if the changes are kept on disk instead of in memory.
         """
         if not isinstance(self._changes, dict):
             return {}
         written = {
             f"changed{path}": f"{timestamp:.3f}".encode() for path, timestamp in self._changed_s.items()
         }
+        written |= {f"stub{path}": b"" for path in sorted(self._of_stubs)}
         for path, now in self._changes.items():
             if isinstance(now, DirectoryOrWhiteoutMarker):
                 written[f"{now.value}{path}"] = b""
@@ -268,6 +279,8 @@ class InMemoryFileSystem:
             kind, slash, rest = name.partition("/")
             if kind == "changed":
                 self._changed_s[slash + rest] = float(data)
+            elif kind == "stub":
+                self._of_stubs.add(slash + rest)
             elif kind == "file":
                 self._changes[slash + rest] = data
             else:

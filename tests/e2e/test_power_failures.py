@@ -63,7 +63,7 @@ def test_a_workload_whose_files_are_out_of_reach_is_undecided(play, volumes, tmp
 
 @pytest.mark.parametrize(
     ("file", "data", "verdict"),
-    [("/tmp/n", {}, "undecided"), ("/tmp/n", {"db": []}, "passed"), ("/tmp/n.pid", {}, "passed")],
+    [("/tmp/n", {}, "undecided"), ("/tmp/n", {"db": []}, "passed"), ("/var/log/n", {}, "undecided")],
 )
 def test_a_command_that_reads_a_file_back_is_a_check_of_durability(play, file, data, verdict):
     server = {"image": "python:built-in", "command": "sleep infinity", "restart": "always", "init": True}

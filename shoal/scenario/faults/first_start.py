@@ -12,8 +12,9 @@ from fnmatch import fnmatchcase
 
 from shoal.node.errors import NodeError
 from shoal.scenario.docker.client import DockerClient
+from shoal.scenario.faults.named_files import NamedFiles
 from shoal.scenario.faults.record import Fault
-from shoal.scenario.schema.model import KillStep, Scenario
+from shoal.scenario.schema.model import ExecStep, KillStep, Scenario
 from shoal.scenario.validation.recipe_kinds import container_has_data_folder
 from shoal.scenario.worlds.testbed import Testbed, Unsupported
 
@@ -28,12 +29,17 @@ class FirstStart:
         """By container and file pattern: the number of disk calls until the end of the first start."""
         self._untouched: dict[str, list[str]] = {}
         """By container: the file patterns without a later call."""
+        self._of_steps = NamedFiles()
+        """An early step of the timeline writes before the first start has ended, but is no part of it."""
 
     async def end(self, scenario: Scenario, *, is_installed: bool) -> None:
         """End the first start now, unless it has ended. Raises Unsupported if the files cannot be synced."""
         if self._has_ended:
             return
         self._has_ended = True
+        for step in scenario.timeline:
+            if isinstance(step, ExecStep):
+                self._of_steps.add_command(step.command)
         if is_installed:
             self._testbed.write_back_data_folders()
         elif any(isinstance(step, KillStep) and (step.power or step.node) for step in scenario.timeline):
@@ -51,7 +57,8 @@ class FirstStart:
         """Return the files of the first start that these faults have damaged."""
         patterns = {file.replace("#", "*") for files in self._untouched.values() for file in files}
         lost = (path for fault in faults for loss in fault.losses.values() for path in loss.lost_paths())
-        return sorted({path for path in lost if any(fnmatchcase(path, pattern) for pattern in patterns)})
+        untouched = {path for path in lost if any(fnmatchcase(path, pattern) for pattern in patterns)}
+        return sorted(path for path in untouched if not self._of_steps.has_file(path))
 
     async def _count_calls(self, container: str) -> Counter[str]:
         """Count the calls by file pattern. If the host cannot tell, no file counts as untouched."""

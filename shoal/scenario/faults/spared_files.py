@@ -1,6 +1,7 @@
 """Finds the files that a power failure could not reach, and records a gap if a check may have relied on them.
 
 Real programs lose unsynced data only in watched volumes. Their other files survive, whether synced or not.
+So does every file that a stub writes.
 """
 
 from __future__ import annotations
@@ -10,10 +11,12 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 
+from shoal.advice.suggestions import real_programs_switch
 from shoal.node.model.access import is_path_in_folders
 from shoal.node.model.gaps import Gap
 from shoal.scenario.docker.client import DockerClient
 from shoal.scenario.docker.processes import read_processes, read_unwatched_files
+from shoal.scenario.faults.named_files import NamedFiles
 from shoal.scenario.faults.record import Fault, FaultHistory
 from shoal.scenario.results.fault_effects import list_paths
 from shoal.scenario.worlds.testbed import Testbed
@@ -33,6 +36,11 @@ NO_DATA_FILES = (
 START_S = 3.0
 """How long after its start a container may still be writing its configuration."""
 FILES_SHOWN = 3
+REMEDY = "name the folder in `data`"
+STUB_REMEDY = (
+    f"a stub wrote there, so {REMEDY} and play real programs, with {real_programs_switch()} for a scenario, "
+    "or shoal.live() for a script"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,16 +50,18 @@ class _Listing:
     started: float
     modified: dict[str, float]
     open_files: Collection[str]
+    is_of_stubs: bool
 
-    def files_with_data(self, *, has_watched_data: bool) -> list[str]:
+    def files_with_data(self, named: NamedFiles, *, has_watched_data: bool) -> list[str]:
         """Return the files that may hold data.
 
-        If a container has data in watched volumes, only the files count that it keeps writing.
+        A file that a check names always counts. If a container has data in watched volumes, only those other
+        files count that it keeps writing.
         """
-        files = [path for path in sorted(self.modified) if _may_hold_data(path)]
-        if not has_watched_data:
-            return files
-        return [path for path in files if self._is_in_use(path) and "/logs/" not in path]
+        files = [path for path in self.modified if _may_hold_data(path)]
+        if has_watched_data:
+            files = [path for path in files if self._is_in_use(path) and "/logs/" not in path]
+        return sorted({*files, *(path for path in self.modified if _is_checked(path, named))})
 
     def _is_in_use(self, path: str) -> bool:
         modified = self.modified[path]
@@ -60,9 +70,16 @@ class _Listing:
 
 
 def _may_hold_data(path: str) -> bool:
-    if is_path_in_folders(path, *NO_DATA_FOLDERS):
-        return False
-    return not any(fnmatchcase(path, pattern) for pattern in NO_DATA_FILES)
+    return not (is_path_in_folders(path, *NO_DATA_FOLDERS) or _is_leftover(path))
+
+
+def _is_leftover(path: str) -> bool:
+    return any(fnmatchcase(path, pattern) for pattern in NO_DATA_FILES)
+
+
+def _is_checked(path: str, named: NamedFiles) -> bool:
+    # A client that gets the folder of a socket does not read the lock beside it.
+    return named.has_file(path) or (named.has_folder_of(path) and not _is_leftover(path))
 
 
 class SparedFiles:
@@ -72,6 +89,8 @@ class SparedFiles:
         self._testbed, self._docker, self._faults = testbed, docker, faults
         self.is_wanted = False
         """Whether the run is known to check data, so that it pays to look before each kill of a host."""
+        self.named = NamedFiles()
+        """The files that the checks of the run name."""
         self._listings: dict[str, _Listing] = {}
         """For each container, its files before the latest kill of its host."""
 
@@ -103,12 +122,14 @@ class SparedFiles:
         if latest is not None and latest.started < faults[0].began:
             return []  # it has stayed down, so nobody has read its files
         listing = self._listings.get(name, latest)
-        if listing is None and self._can_ask(name):
+        # A simulated host always tells, unless the container is gone.
+        if listing is None and self._can_ask(name) and self._testbed.world != "simulated":
             what = f"the host of {name} has not told which files its power failure could reach"
             return [Gap("dropped", what, "start the cluster again, and repeat the run")]
         if listing is None:
             return []
-        files = listing.files_with_data(has_watched_data=any(loss.has_writes for loss in losses))
+        has_watched_data = any(loss.has_writes for loss in losses)
+        files = listing.files_with_data(self.named, has_watched_data=has_watched_data)
         if not files:
             return []
         return [
@@ -116,7 +137,7 @@ class SparedFiles:
                 "dropped",
                 f"a power failure could lose nothing of {list_paths(files, len(files), FILES_SHOWN)} "
                 f"in {name}, whether synced or not",
-                "name the folder in `data`",
+                STUB_REMEDY if listing.is_of_stubs else REMEDY,
             )
         ]
 
@@ -129,9 +150,9 @@ class SparedFiles:
         return failures
 
     def _can_ask(self, name: str) -> bool:
-        """Return whether a host can list a container's files. In the simulator, all of them lose data."""
+        """Return whether a host can list a container's files."""
         placed = self._docker.containers.get(name)
-        if self._testbed.world == "simulated" or placed is None:
+        if placed is None:
             return False
         return not self._faults.is_node_unavailable(placed.node)
 
@@ -144,7 +165,7 @@ class SparedFiles:
         now = self._testbed.now()
         modified = {path: now - age_s for path, age_s in files.ages_s.items()}
         open_files = set()
-        if modified:
+        if modified and not files.is_of_stubs:
             processes = (await read_processes(self._docker, name)).processes
             open_files = {path for process in processes for path in process.written_files}
-        return _Listing(now - files.started_ago_s, modified, open_files)
+        return _Listing(now - files.started_ago_s, modified, open_files, files.is_of_stubs)

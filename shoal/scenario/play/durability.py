@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from shoal.node.model.gaps import Gap
 from shoal.scenario.docker.client import DockerClient
@@ -37,10 +37,16 @@ class DurabilityDoubts:
         """Record that a script has looked into a container, and so may check its data."""
         self._spared.is_wanted = True
 
+    def add_command(self, command: Sequence[str]) -> None:
+        """Record a command whose result counts, so that the files that it names count as data."""
+        self._spared.named.add_command(command)
+
     def add_step(self, step: model.AnyStep) -> None:
         """Record a step that is about to be executed. A script's steps are in no timeline."""
         if not self._may_check_data:
             return
+        if isinstance(step, model.ExecStep) and not step.may_fail:
+            self.add_command(step.command)
         if isinstance(step, model.KillStep):
             self._spared.is_wanted |= checks_data(self._scenario())
         else:
@@ -50,6 +56,8 @@ class DurabilityDoubts:
         """Record and return the gaps of the power failures so far."""
         if not self._may_check_data or not (self._spared.is_wanted or checks_data(self._scenario())):
             return []
+        for watch in self._scenario().watch.values():
+            self.add_command(watch.command)
         gaps = await self._spared.find_gaps(self._containers_with_known_data())
         self._testbed.gaps().extend(gaps)
         return gaps

@@ -105,6 +105,7 @@ class ScriptActivityTracker:
     def record_command(self, container: str, command: tuple[str, ...], began: float) -> None:
         """Record that the script has run a command in a container, which may have stopped a program."""
         step = ExecStep(at=Seconds(began), container=container, command=command)
+        self._durability.add_command(command)
         self._automatic.script.commands.append((step, self._automatic.testbed.now()))
 
     def get_step_result_and_clear_failure(self, number: int) -> StepResult:
