@@ -283,9 +283,17 @@ class Trial:
             if hits and (self._is_at_site(hits[0]) or (run.problem and not self.site.is_in_job)):
                 self.faulted = FaultedRun(run, fault, hits[0])
                 return self.faulted
-            if run.problem:
+            if run.problem and not (self.site.is_in_job and await self._has_worker_caught_up()):
                 break
         raise self.missed_call()
+
+    async def _has_worker_caught_up(self) -> bool:
+        """Return whether the tests pass again after a fault has missed its job, and has hit a poll.
+
+        That happens if the worker was busy with the job of an earlier experiment.
+        """
+        await self.stage.sleep(self.options.settle_s)
+        return not (await self.run_tests()).problem
 
     @property
     def _is_inner_site(self) -> bool:
@@ -330,6 +338,8 @@ class Trial:
         """Return the error for a fault that has met no call. Background work and caches vary by nature."""
         last = self.record.runs[-1]
         if self.site.is_awaited and (last.problem or self.site.link not in map(link_of, last.calls)):
+            return Inconclusive(UNTOUCHED)
+        if self.site.is_in_job and last.problem:
             return Inconclusive(UNTOUCHED)
         return NotMade("the call did not come again")
 

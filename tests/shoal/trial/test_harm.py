@@ -251,7 +251,7 @@ def test_a_lock_whose_release_is_swallowed_is_an_error():
     assert "lasting-damage:web@POST-notes-_:SET" in exact_ids_of(result)
 
 
-@pytest.mark.parametrize("seed", sampled([*range(1, 21), 80], "7", "8"))
+@pytest.mark.parametrize("seed", sampled([*range(1, 21), 80, 483], "7", "8"))
 def test_a_generated_project_gets_its_true_verdict(seed):
     (checked,) = check_project(seed)
     is_wrong = checked.truth == "wrong"
