@@ -25,8 +25,8 @@ def has_registry(settings: Mapping[str, str], cluster: str = "") -> bool:
 
     ``cluster`` is the running cluster of the run, if it has one already.
     """
-    if cluster:
-        record = require_running_cluster(cluster)
+    # The record of a connected cluster lacks the settings of its hosts, so the user's variables decide.
+    if cluster and not (record := require_running_cluster(cluster)).is_remote:
         config = record.nodes[0].config
         return not record.is_simulated and bool(config.internet or config.registry_mirror)
     mirror = permitted_settings(settings).get("registry_mirror") or os.environ.get(MIRROR)
